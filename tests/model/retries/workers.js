@@ -1,13 +1,6 @@
-import { actor, saga, service, sleep, step, workflow } from "troupe";
+import { FinalError, actor, saga, service, sleep, spawn, step, until, workflow } from "troupe";
+import { get, post, request } from "../client.js";
 
-async function request(method, path, body, options) {
-  const response = await fetch(`https://bank.example/${path}`, { method, body: body && JSON.stringify(body), ...options });
-  if (!response.ok) throw Object.assign(new Error(`${path}: ${response.status}`), { status: response.status });
-  return response.json();
-}
-
-const post = (path, body = {}, options = {}) => request("POST", path, body, options);
-const get = path => request("GET", path);
 const impatiently = (path, body) => post(path, body, { signal: AbortSignal.timeout(5000) });
 
 export const TopUp = workflow(async options => {
@@ -107,3 +100,11 @@ export const Payroll = actor(class {
     throw new Error("members only");
   }
 });
+
+export const Reminder = workflow(() => until(() => false, { timeout: "1h", otherwise: () => "remind" }));
+
+export const Parcel = workflow(() => {
+  throw new FinalError("too heavy");
+});
+
+export const Reroute = workflow(() => spawn(Parcel).catch(error => error instanceof FinalError));

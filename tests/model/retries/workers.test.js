@@ -1,21 +1,12 @@
 // The rules of `"retries": "requests"`, one situation at a time. tests/retries combines them at random.
 
 import { serve } from "../mocks.js";
+import { SILENT, paths, run } from "../runs.js";
 import {
-  Classified, Counter, Deadline, Export, Extract, Mutating, Names, Outbox, Payroll, Poll, Racing, Replace, Signed, Tenant, TopUp,
+  Classified, Counter, Deadline, Export, Extract, Mutating, Names, Outbox, Payroll, Poll, Racing, Reminder, Replace, Reroute, Signed, Tenant, TopUp,
 } from "./workers.js";
 
-const SILENT = undefined;
-const paths = requests => requests.map(({ path }) => path);
 const distinct = (requests, field) => new Set(requests.map(request => request[field])).size;
-
-/** Starts a workflow whose requests get the answers in order, and then 200. Returns after two hours. */
-async function run(Workflow, input, answers) {
-  const worker = new Workflow({ input });
-  const requests = await serve(worker, (_, count) => (count <= answers.length ? answers[count - 1] : 200));
-  await worker.advance("2h");
-  return { worker, requests };
-}
 
 describe("a failed request is resent while the function waits", () => {
   test("with the same bytes and key, for longer than the step's timeout", async () => {
@@ -146,4 +137,13 @@ test("the error of a method that has only read reaches its caller", async () => 
   const payroll = new Payroll();
   await serve(payroll, () => 200);
   await expect(payroll.remote.check()).rejects.toThrow("members only");
+});
+
+test("`until` calls an `otherwise` that is a function", async () => {
+  expect((await run(Reminder, undefined, [])).worker.result).toBe("remind");
+});
+
+test("the `FinalError` of a child keeps its class", async () => {
+  const { worker } = await run(Reroute, undefined, []);
+  expect([worker.status, worker.result]).toEqual(["completed", true]);
 });

@@ -40,13 +40,19 @@ impl Tasks {
             && matches!(&table.waits[..], [open] if open.kind == wait::SLEEP && is_upgrade(open.promise) == Some(true))
     }
 
-    /// Returns the keys of the writes that edition 3 may have to resend. `Request` in `records.ts` describes their records.
+    /// Returns the keys of the writes that edition 3 may have to resend. `Request` in each `records.ts` describes their records.
     pub(crate) fn unsettled_keys(&self, salt: Option<KeySalt>) -> BTreeSet<StepKey> {
         let keys = self.image.nodes().filter_map(|node| {
             let property = |name: &str| Some(&node.properties.get(&name.into())?.value);
-            property("doubtSince")?.as_number()?;
+            let is_unsettled = match property("state")?.as_node() {
+                Some(state) => {
+                    let state = super::backoffs::text(self.node(state)?, "is")?;
+                    matches!(state.as_str(), "open" | "unknown")
+                }
+                None => property("doubtSince")?.as_number().is_some(),
+            };
             let name = property("key")?.as_text()?.to_string_lossy();
-            Some(recorded_key(salt, &name))
+            is_unsettled.then(|| recorded_key(salt, &name))
         });
         keys.collect()
     }

@@ -82,7 +82,7 @@ async function startNginx(upstream) {
   const port = await listen(placeholder);
   await once(placeholder.close(), "close");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(name => `${name}_temp_path ${directory}/${name};`);
-  writeFileSync(join(directory, "nginx.conf"), `daemon off; pid ${directory}/pid; events {}
+  writeFileSync(join(directory, "nginx.conf"), `${process.getuid() === 0 ? "user root;" : ""} daemon off; pid ${directory}/pid; events {}
     http { access_log off; ${paths.join(" ")}
       server { listen 127.0.0.1:${port} ssl; http2 on; ssl_certificate cert; ssl_certificate_key key; keepalive_requests 5;
         location / { proxy_pass http://127.0.0.1:${upstream}; proxy_buffering off; proxy_set_header protocol $server_protocol; } } }`);

@@ -1,5 +1,6 @@
 // The kinds of error. An error keeps its kind when it is thrown again, or is the cause of another.
 
+import { resendsRequests } from "troupe:retries";
 import type { ErrorKind, Frame } from "./records.ts";
 import { scheduler } from "./tasks.ts";
 
@@ -30,6 +31,11 @@ export function mark<Thrown>(error: Thrown, kind: ErrorKind, frame?: Frame): Thr
     frame.thrown = [[error, kind] as [unknown, ErrorKind], ...(frame.thrown ?? [])].slice(0, THROWN_MAX);
   }
   return error;
+}
+
+/** Restores the class of a `FinalError` that another worker has thrown. */
+export function restoreClass(error: unknown): void {
+  if (resendsRequests && error instanceof Error && error.name === "FinalError") Reflect.setPrototypeOf(error, FinalError.prototype);
 }
 
 /** Gives an error without a stack, such as that of a reply, the calls that await the current one. */

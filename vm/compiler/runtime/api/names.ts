@@ -3,15 +3,26 @@
 import { resendsRequests } from "troupe:retries";
 import { coded, mark, suspendTurn } from "./errors.ts";
 import { labelOf } from "./operator.ts";
-import type { NameUse, Step } from "./records.ts";
+import type { Names, Step } from "./records.ts";
 import { countUse, instanceId, isUsedOutside, scheduler } from "./tasks.ts";
 
-/** The number of names whose uses are remembered, which bounds the size of a loop with computed names. */
-const USES_MAX = 256;
+/** The limits on what is remembered, which bound the size of a loop with computed names. */
+const TOGETHER_LENGTH_MAX = 16_384;
+const READ_NAMES_MAX = 256;
 
-/** Steps that begin together are no retry loop, and reading again harms nobody. */
-function allowsAnother(use: NameUse | undefined): boolean {
-  return use !== undefined && (use.running === 0 || use.startedAt === Date.now());
+/** The counts of an inner step must outlive a try, which does not execute a completed step again. */
+function holderOf({ caller }: Step): Pick<Names, "readOnly"> {
+  return caller.step ?? caller.names;
+}
+
+function placeOf({ caller, name }: Step): string {
+  return `${caller.names.id}\0${name}`;
+}
+
+/** Reading again harms nobody, and an earlier try of the enclosing step has already checked a step that it knows. */
+function mayBegin(step: Step, count: number): boolean {
+  const outer = step.caller.step;
+  return holderOf(step).readOnly?.get(placeOf(step)) === count || (outer?.log ?? outer?.journal)?.steps?.has(step.id) === true;
 }
 
 function rejectSecondUse(step: Step): never {
@@ -29,29 +40,24 @@ export function identify(step: Step): void {
     step.id = `${instanceId()}\0${options.formerly ?? name}\0${options.key}`;
     return;
   }
-  const { names, step: outer } = caller;
+  const { names } = caller;
   const count = countUse(names, name);
-  const id = `${names.id}\0${name}`;
-  step.id = `${id}\0${count}`;
-  if (!options.repeat && isUsedOutside(names, name)) rejectSecondUse(step);
-  // An earlier try of the enclosing step has already counted it.
-  if ((outer?.log ?? outer?.journal)?.steps?.has(step.id)) return;
-  const uses = ((outer ?? names).uses ??= new Map());
-  if (count === 0 && !options.repeat) {
-    if (uses.size >= USES_MAX) uses.clear();
-    step.use = { id, startedAt: Date.now(), running: 1 };
-    uses.set(id, step.use);
-    return;
-  }
-  step.use = uses.get(id);
-  if (!options.repeat && !allowsAnother(step.use)) rejectSecondUse(step);
-  if (step.use && step.use.running++ === 0) step.use.startedAt = Date.now();
+  step.id = `${names.id}\0${name}\0${count}`;
+  if (options.repeat) return;
+  // Steps that begin together are no retry loop.
+  const together = names.togetherAt === Date.now() ? names.together! : "\0";
+  if (count > 0 && together.includes(`\0${name}\0`)) return;
+  if ((count > 0 && !mayBegin(step, count)) || isUsedOutside(names, name)) rejectSecondUse(step);
+  if (together.length < TOGETHER_LENGTH_MAX) names.together = `${together}${name}\0`;
+  names.togetherAt = Date.now();
 }
 
 export function endUse(step: Step, mayHaveWritten: boolean): void {
-  const { use, caller } = step;
-  if (!use) return;
-  step.use = use.startedAt = undefined;
-  use.running--;
-  if (mayHaveWritten) (caller.step ?? caller.names).uses!.delete(use.id);
+  step.caller.names.togetherAt = undefined;
+  if (mayHaveWritten || step.name === "" || step.isUndo || step.options.key !== undefined || step.options.repeat) return;
+  const counts = (holderOf(step).readOnly ??= new Map());
+  const count = counts.get(placeOf(step)) ?? 0;
+  // The name that was used least recently is forgotten first.
+  counts.delete(counts.size < READ_NAMES_MAX || count > 0 ? placeOf(step) : counts.keys().next().value);
+  counts.set(placeOf(step), count + 1);
 }

@@ -65,5 +65,5 @@ export function outcomeOfDecision(type: Outgoing["type"], decision: FinalDecisio
     const headers = { "content-type": "application/json" };
     value = { type: "response", status: isRefused ? 400 : 200, url, headers, body: raw ? JSON.stringify(json) : json };
   }
-  return { value, isThrown: isRefused && type !== "http", failure: isRefused ? "refusal" : undefined };
+  return { value, isThrown: isRefused && type !== "http", failure: isRefused ? "refusal" : undefined, isDecided: true };
 }

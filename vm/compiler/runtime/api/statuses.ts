@@ -22,11 +22,13 @@ const STATUSES: Record<number, [first: Meaning, resent: Meaning]> = {
   401: ["unauthorized", "unauthorized"],
   403: ["unauthorized", "unauthorized"],
   404: ["refused", "inconclusive"],
+  405: ["refused", "inconclusive"],
   408: ["transient", "transient"],
   409: ["refused", "transient"],
   410: ["refused", "inconclusive"],
   412: ["refused", "inconclusive"],
   422: ["refused", "inconclusive"],
+  423: ["refused", "transient"],
   425: ["transient", "transient"],
   429: ["throttled", "throttled"],
 };
@@ -43,6 +45,7 @@ export const DECLINED = /^(E-http-not-allowed|E-secret-(unknown|host|place))$/;
 /** The error codes with which AWS and Google throttle under status 400 or 403. */
 const THROTTLING_CODE = /^(Throttl|ProvisionedThroughputExceeded|Request(LimitExceeded|Throttled)|TooManyRequests|(userR|r)ateLimitExceeded)/;
 const CODE_IN_BODY = /(?:"(?:__type|reason)":\s*"(?:[\w.]*#)?|<Code>)(\w+)/;
+const REUSED_KEY = /idempotency_error|idempoten[^"]*(used|mismatch)/i;
 const REPLAY_HEADER = /^(x-)?idempoten(t|cy)-replayed$/i;
 
 function bodyOf({ body }: Message): string {
@@ -71,7 +74,7 @@ export function isAboutKey(answer: Message): boolean {
 export function isKeySpent(outcome: Outcome | undefined): boolean {
   if (outcome?.status === undefined) return false;
   const answer = outcome.value as Message;
-  return isStoredReplay(answer) || (outcome.status !== 409 && isAboutKey(answer));
+  return isStoredReplay(answer) || (outcome.status !== 409 && REUSED_KEY.test(bodyOf(answer)));
 }
 
 export function meaningOf(status: number, isResent: boolean): Meaning {

@@ -275,19 +275,7 @@ impl Manifest {
                 ),
             ));
         }
-        if self.name.is_none() && !self.entries.is_empty() {
-            return Err((
-                "entries",
-                "a manifest with `entries` needs a `name`".to_owned(),
-            ));
-        }
-        if let Some(entry) = self.entries.iter().find(|entry| !is_valid_entry(entry)) {
-            let expected = "a path inside the project, with at most one `*` in its file name";
-            return Err((
-                "entries",
-                format!("invalid entry `{entry}`; expected {expected}"),
-            ));
-        }
+        self.check_entries()?;
         if let Some(name) = environment {
             let selected = self.environments.remove(name).ok_or_else(|| {
                 let known = if environments.is_empty() {
@@ -326,6 +314,23 @@ impl Manifest {
                 .map(|(name, rule)| (name, rule.to_string()))
                 .collect(),
         })
+    }
+
+    fn check_entries(&self) -> Result<(), (&'static str, String)> {
+        if self.name.is_none() && !self.entries.is_empty() {
+            return Err((
+                "entries",
+                "a manifest with `entries` needs a `name`".to_owned(),
+            ));
+        }
+        if let Some(entry) = self.entries.iter().find(|entry| !is_valid_entry(entry)) {
+            let expected = "a path inside the project, with at most one `*` in its file name";
+            return Err((
+                "entries",
+                format!("invalid entry `{entry}`; expected {expected}"),
+            ));
+        }
+        Ok(())
     }
 
     /// Gives each signing secret a variable of the same name, unless it has one, so that `.env` can supply the value.

@@ -71,13 +71,19 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    /// Makes a new timer or sleep follow the clock of the current try, if that has one.
-    pub(super) fn follow_try_clock(&mut self, terms: HeapId, deadline_ms: f64) -> Option<()> {
+    /// Returns the try in which a timer was set, if that has a clock, and for how long the clock has been held.
+    fn clock_of(&self, terms: HeapId) -> Option<(HeapId, f64)> {
         if !self.machine.semantics.resends_requests() || !self.edition().records_steps() {
             return None;
         }
-        let record = try_of(self.machine, self.machine.state.scope)?;
-        let held_ms = property(self.machine, record, "held")?.as_number()?;
+        let scope = self.machine.node(terms).slot(wait::SCOPE).as_node();
+        let record = try_of(self.machine, scope)?;
+        Some((record, property(self.machine, record, "held")?.as_number()?))
+    }
+
+    /// Makes a new timer or sleep follow the clock of the current try, if that has one.
+    pub(super) fn follow_try_clock(&mut self, terms: HeapId, deadline_ms: f64) -> Option<()> {
+        let (record, held_ms) = self.clock_of(terms)?;
         let until_ms = property(self.machine, record, "heldUntil")?.as_number()?;
         let ahead_ms = (until_ms - self.setting.context.now_ms as f64).max(0.0);
         let slot = self.mark_slot(terms)?;
@@ -86,27 +92,27 @@ impl<'p> Scheduler<'_, 'p> {
         Some(())
     }
 
-    /// Moves the deadline of a due timer by the time for which its try has been held. Returns the try and the deadline.
-    fn shift_deadline(&mut self, terms: HeapId) -> Option<(HeapId, f64)> {
+    /// Moves the deadline of a due timer by the time for which its try has been held, if it follows that clock.
+    fn shift_deadline(&mut self, terms: HeapId, held_ms: f64) -> Option<f64> {
         let slot = self.mark_slot(terms)?;
         let node = self.machine.node(terms);
         let mark_ms = node.slot(slot).as_number()?;
         let deadline_ms = node.slot(wait::DEADLINE).as_number()?;
-        let record = try_of(self.machine, node.slot(wait::SCOPE).as_node())?;
-        let held_ms = property(self.machine, record, "held")?.as_number()?;
         let deadline_ms = deadline_ms + held_ms - mark_ms;
         self.machine.set_field(terms, slot, held_ms);
         self.machine.set_field(terms, wait::DEADLINE, deadline_ms);
-        Some((record, deadline_ms))
+        Some(deadline_ms)
     }
 
     /// Returns the timer that replaces a due one, or `None` if that one must fire now.
     pub(super) fn postpone_timer(&mut self, terms: HeapId) -> Result<Option<u64>, Trap> {
-        let Some((record, deadline_ms)) = self.shift_deadline(terms) else {
+        let Some((record, held_ms)) = self.clock_of(terms) else {
             return Ok(None);
         };
         let now_ms = self.setting.context.now_ms as f64;
-        if deadline_ms > now_ms {
+        if let Some(deadline_ms) = self.shift_deadline(terms, held_ms)
+            && deadline_ms > now_ms
+        {
             return Ok(Some(self.set_timer((deadline_ms - now_ms).ceil() as u64)));
         }
         self.machine

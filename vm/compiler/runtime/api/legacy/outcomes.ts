@@ -9,6 +9,9 @@ import { ALREADY_CHANGED, DECLINED, NOT_SENT, isAboutKey, isRedirected, isServic
 import { scheduler } from "../tasks.ts";
 import type { Request } from "./records.ts";
 
+/** Scripts handle the other statuses of a resend themselves. `doubtRefusal` applies if they do not. */
+const UNSETTLING = [400, 409, 422];
+
 interface Verdict {
   state: Request["state"];
   failure?: ErrorKind;
@@ -17,8 +20,7 @@ interface Verdict {
 
 function judgeStatus(status: number, answer: Message, isResent: boolean): Verdict {
   if (status < 400) return { state: "answered" };
-  // Scripts handle these statuses themselves. `doubtRefusal` applies if they do not.
-  const meaning = meaningOf(status, isResent && !ALREADY_CHANGED.includes(status));
+  const meaning = meaningOf(status, isResent && UNSETTLING.includes(status));
   if (meaning === "throttled") return { state: "unsent", failure: "transient" };
   if (meaning === "transient") return { state: "unknown", failure: "transient" };
   if (meaning === "unauthorized") return { state: "unsent", failure: "bug" };

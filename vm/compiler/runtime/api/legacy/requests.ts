@@ -92,7 +92,7 @@ function send(step: Step, request: Request, outgoing: Outgoing, listener: Listen
   request.parts = request.outcome = undefined;
   request.call = call;
   request.listener = listener;
-  if (!request.isRead) step.caller.frame.hasRequests = true;
+  step.caller.frame.hasRequests = true;
   if (canRecall && request.type === "http" && !request.isRead && !isResent) {
     onAbort(listener.alias ?? listener.promise, reason => (request.call === call ? recall(step, request, reason) : runtime.abortCall(request.call!, reason)));
   }
@@ -127,7 +127,6 @@ function receive(step: Step, request: Request, [value, isThrown, isResent]: [unk
     return listener?.reject(value);
   }
   const { failure } = record(request, value, isThrown, isResent);
-  if (failure === "bug") step.caller.frame.hasRequests = true;
   if (takeRevival() && failure === "refusal") request.isRevived = true;
   if (isThrown && failure) mark(value, failure, step.caller.frame);
   if (request.state === "answered") settle(request);

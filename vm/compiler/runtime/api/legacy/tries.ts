@@ -47,7 +47,7 @@ function checkLastRequest(step: Step, log: Log): void {
 /** Decides the kind of an error by the last request, unless it has one. */
 function classify(step: Step, log: Log, error: unknown): ErrorKind {
   const { last } = log;
-  const own = ownKindOf(step, error);
+  const own = last?.outcome?.isDecided ? undefined : ownKindOf(step, error);
   if (own === "transient" && last?.state === "answered" && (last.type !== "worker" || last.outcome!.failure)) {
     // The receiver may have stored a refusal under the key.
     if (last.outcome!.failure) last.key += "\0";
@@ -55,15 +55,17 @@ function classify(step: Step, log: Log, error: unknown): ErrorKind {
   }
   if (own) return own;
   const marked = kindOf(error, step.caller.frame);
-  if (last && !marked) doubtRefusal(last);
+  // Unless an undo is at stake, a `catch` around the step must still see the error.
+  const { saga } = step.caller;
+  if (last && !marked && (saga?.hasUndos || saga?.outermost?.hasUndos)) doubtRefusal(last);
   const kind = marked ?? last?.outcome?.failure ?? "bug";
   if (kind !== "bug") return kind;
   // A token that an earlier try has fetched may have expired since.
   const source = last?.outcome?.failure === "bug" && sourceOfToken(log, last);
   if (!source) return "bug";
   const isOld = source.firstTry < log.tries;
-  // An HTTP write keeps its key, because it may have done more than issue a token.
-  if (source.type === "http" && !source.isRead) Object.assign(source, { state: "unsent", firstTry: log.tries + 1 });
+  // An HTTP write keeps its key unless its token may have expired, because it may have done more than issue a token.
+  if (!isOld && source.type === "http" && !source.isRead) source.state = "unsent";
   else discard(log, source);
   return isOld ? "transient" : "bug";
 }

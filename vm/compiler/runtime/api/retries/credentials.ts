@@ -2,18 +2,18 @@
 
 import { hasExpiringHeader, headersOf, lastingHeaders, textOf } from "../contents.ts";
 import { resumes } from "../operator.ts";
-import type { Message } from "../records.ts";
+import type { Message, Outgoing } from "../records.ts";
 import { isAboutKey, isStoredReplay, isThrottled } from "../statuses.ts";
 import { renewDraws } from "./draws.ts";
-import { identityOf } from "./identity.ts";
+import { identify, identityOf } from "./identity.ts";
 import type { Journal, Request, Try } from "./records.ts";
 import { hasSucceeded, outcomeOf, reopen } from "./states.ts";
 
 const TOKEN = /[\w.~+/-]{8,}/g;
 const SIGNATURE_IN_URL = /[?&][\w-]*(?:sig|signature|token)=([^&]{8,})/i;
 
-function signatureInUrl({ outgoing }: Request): string | undefined {
-  return SIGNATURE_IN_URL.exec(String((outgoing!.message as Message).url))?.[1];
+function signatureInUrl({ message }: Outgoing): string | undefined {
+  return SIGNATURE_IN_URL.exec(String((message as Message).url))?.[1];
 }
 
 /** Returns whether the receiver has rejected a request in a way that its credentials or its signature can explain. */
@@ -22,7 +22,7 @@ export function isRejected(request: Request): boolean {
   if (request.type !== "http" || outcome?.status === undefined || !request.outgoing) return false;
   const answer = outcome.value as Message;
   if (isThrottled(answer) || isStoredReplay(answer) || isAboutKey(answer)) return false;
-  if (outcome.status === 400) return hasExpiringHeader(headersOf(request.outgoing)) || signatureInUrl(request) !== undefined;
+  if (outcome.status === 400) return hasExpiringHeader(headersOf(request.outgoing)) || signatureInUrl(request.outgoing) !== undefined;
   return outcome.status === 401 || outcome.status === 403;
 }
 
@@ -37,34 +37,61 @@ export function mayHaveExpired(current: Try, request: Request): boolean {
   return !current.journal.isRenewed && (wasDelayed || (status !== 400 && (current.held > 0 || current.number > 1)));
 }
 
-/** Allows the credentials of a rejected request to change. */
-export function noteRejection(journal: Journal, request: Request): void {
-  const { credentials } = identityOf(request);
-  if (!journal.rejected?.includes(credentials)) (journal.rejected ??= []).push(credentials);
-}
-
 /** Returns the earlier request whose answer holds the token or the signed URL of this one. */
-export function issuerOf({ requests }: Journal, request: Request): Request | undefined {
-  if (request.type !== "http" || !request.outgoing) return undefined;
-  const values = lastingHeaders(headersOf(request.outgoing)).credentials.replace(/^[^:]*:/gm, "");
-  const tokens = values.match(TOKEN) ?? signatureInUrl(request)?.match(TOKEN);
+export function issuerOf({ requests }: Journal, outgoing: Outgoing | undefined): Request | undefined {
+  if (outgoing?.type !== "http") return undefined;
+  const values = lastingHeaders(headersOf(outgoing)).credentials.replace(/^[^:]*:/gm, "");
+  const tokens = values.match(TOKEN) ?? signatureInUrl(outgoing)?.match(TOKEN);
   if (!tokens) return undefined;
   const longest = tokens.reduce((left, right) => (right.length > left.length ? right : left));
-  return requests.find(other => other !== request && hasSucceeded(other) && textOf(outcomeOf(other)!.value).includes(longest));
+  const { credentials } = identify(outgoing);
+  const holdsToken = (other: Request): boolean => hasSucceeded(other) && textOf(outcomeOf(other)!.value).includes(longest);
+  // A request that had these credentials itself has only echoed them.
+  return requests.find(other => holdsToken(other) && (credentials === "" || identityOf(other).credentials !== credentials));
 }
 
-/** Makes the next try fetch its token and sign its requests again. A write that has issued the token keeps its key. */
-export function renewCredentials(journal: Journal, request: Request): void {
-  const issuer = issuerOf(journal, request);
-  if (issuer) {
-    reopen(issuer);
-    issuer.isOptional = true;
+/** Names the user for whom a request has fetched a token. A grant can hold a new assertion or refresh token each time. */
+function loginOf(issuer: Request | undefined): string {
+  if (!issuer || (issuer.isForToken && !issuer.text.includes("client_credentials"))) return "";
+  return identityOf(issuer).contents + identityOf(issuer).credentials;
+}
+
+/** Allows the credentials of a rejected request to change. */
+export function noteRejection(journal: Journal, request: Request): void {
+  const issuer = issuerOf(journal, request.outgoing);
+  if (issuer) issuer.isIssuer = issuer.isOptional = true;
+  const { credentials } = identityOf(request);
+  if (!journal.rejected?.has(credentials)) (journal.rejected ??= new Map()).set(credentials, loginOf(issuer));
+}
+
+/** Returns the one of otherwise equal requests whose rejected credentials a new request has replaced, unless that is ambiguous. */
+export function findRenewed(journal: Journal, candidates: Request[], outgoing: Outgoing): Request | undefined {
+  if (!journal.rejected) return undefined;
+  const login = loginOf(issuerOf(journal, outgoing));
+  const firstCredentials = (request: Request): string => request.hadCredentials?.[0] ?? identityOf(request).credentials;
+  const loginOfRejected = (request: Request): string | undefined => journal.rejected!.get(firstCredentials(request));
+  const sameLogin = login === "" ? undefined : candidates.find(it => loginOfRejected(it) === login);
+  const possible = candidates.filter(it => loginOfRejected(it) === "" || (login === "" && loginOfRejected(it) !== undefined));
+  return sameLogin ?? (candidates.every(it => firstCredentials(it) === firstCredentials(candidates[0])) ? possible[0] : undefined);
+}
+
+/** Makes the next try fetch its tokens and sign its requests again. A write that has issued a token keeps its key. */
+export function renewCredentials(journal: Journal, rejected: Request): void {
+  // The tokens of concurrent requests are just as old.
+  const stale = journal.requests.filter(request => request === rejected || request.state.is !== "answered");
+  for (const request of stale) {
+    request.isRenewed = request.state.is === "open" || isRejected(request);
+    if (issuerOf(journal, request.outgoing)) noteRejection(journal, request);
   }
-  reopen(request);
-  renewDraws(journal, request);
-  // A write that may have had another effect must stay equal.
-  if (issuer?.draws && issuer.state.is === "unknown") issuer.draws.fresh = undefined;
+  journal.requests.filter(request => request.isIssuer).forEach(reopen);
+  reopen(rejected);
+  renewDraws(journal);
   journal.isRenewed = true;
-  // Concurrent requests may have been rejected too.
-  for (const other of journal.requests) other.isRenewed = other.state.is === "open" || isRejected(other);
+}
+
+/** Renews the credentials if their age may explain why a try has failed. */
+export function renewIfExpired(current: Try): boolean {
+  const expired = current.missed?.findLast(request => mayHaveExpired(current, request));
+  if (expired) renewCredentials(current.journal, expired);
+  return expired !== undefined;
 }

@@ -9,7 +9,9 @@ import { hasSucceeded } from "./states.ts";
 /** The most values that are recorded between two requests. */
 export const DRAWS_MAX = 10_000;
 /** A signature's time or nonce is drawn by an SDK, or just before or after the contents that it signs. */
-const RENEWALS: Freshness[] = ["all", "packages", "clocks", "last", "first"];
+const RENEWALS: Freshness[] = ["all", "packages", "clocks", "last", "first", "none"];
+/** The number of requests in whose draws a value is sought. */
+const LOOKAHEAD = 8;
 
 function isFresh({ sources }: Draws, at: number, fresh: Freshness | undefined): boolean {
   if (fresh === "packages") return sources[at].includes("@");
@@ -22,21 +24,27 @@ function isRequest(drawer: Drawer): drawer is Request {
 }
 
 function recordedValue(current: Try, replay: Replay, source: string): unknown {
-  const { drawers } = replay;
+  const { drawers, cursors } = replay;
   while (drawers.at(-1)?.usedIn === current.number) drawers.pop();
-  const drawer = drawers.at(-1);
-  if (!drawer) return undefined;
-  const draws = drawer.draws!;
-  const cursors = (replay.cursors ??= new Map());
-  const at = draws.sources.indexOf(source, cursors.get(source));
   const isClock = source.startsWith("clock");
-  // The clock stands still within a turn, however often the code reads it.
-  if (at < 0) return isClock && !draws.fresh && replay.clock?.at === Date.now() ? replay.clock.value : undefined;
-  cursors.set(source, at + 1);
-  if (isFresh(draws, at, draws.fresh)) return undefined;
-  replay.lenders.add(drawer);
-  if (isClock) replay.clock = { value: draws.values[at], at: Date.now() };
-  return draws.values[at];
+  // Concurrent code can draw for several requests before it makes the first.
+  for (let ahead = 1; ahead <= LOOKAHEAD && ahead <= drawers.length; ahead++) {
+    const drawer = drawers[drawers.length - ahead];
+    const { draws } = drawer;
+    if (!draws) continue;
+    const cursor = cursors.get(drawer) ?? {};
+    const at = draws.sources.indexOf(source, cursor[source]);
+    // The clock stands still within a turn, however often the code reads it.
+    if (at < 0 && isClock && replay.clock?.at === Date.now() && cursors.size <= 1) return draws.fresh ? undefined : replay.clock.value;
+    if (at < 0 || drawer.usedIn === current.number) continue;
+    cursor[source] = at + 1;
+    cursors.set(drawer, cursor);
+    if (draws.fresh && isFresh(draws, at, draws.fresh)) return undefined;
+    replay.lenders.add(drawer);
+    if (isClock) replay.clock = { value: draws.values[at], at: Date.now() };
+    return draws.values[at];
+  }
+  return undefined;
 }
 
 runtime.draw = function draw(current: Try, source: string, fresh: unknown): unknown {
@@ -58,14 +66,18 @@ export function takeDraws(current: Try): Draws | undefined {
   drawn.position = ++current.journal.events;
   current.drawn = undefined;
   current.drawsLeft = DRAWS_MAX;
-  if (replay?.cursors?.size) replay.drawers.pop();
-  if (replay) replay.cursors = replay.clock = undefined;
+  if (!replay) return drawn;
+  while (replay.cursors.has(replay.drawers.at(-1)!)) replay.cursors.delete(replay.drawers.pop()!);
+  replay.clock = undefined;
   return drawn;
 }
 
-/** Gives a repeated request or step the values from which this try has made it. */
-export function replaceDraws(drawer: Drawer, drawn: Draws | undefined): void {
-  drawer.draws = drawn && { ...drawn, position: drawer.draws?.position ?? drawn.position };
+/** Replaces the recorded values with this try's, once it has repeated every write and so has shown that they fit. */
+export function adoptDraws({ journal, number, replay }: Try): void {
+  if (!replay?.redrawn.size || [...replay.expected].some(it => !it.isOptional && !hasSucceeded(it))) return;
+  for (const drawer of drawersOf(journal)) drawer.draws!.isSkipped = drawer.usedIn !== number;
+  for (const [drawer, draws] of replay.redrawn) drawer.draws = draws;
+  replay.redrawn.clear();
 }
 
 /** Returns the requests and inner steps whose values a new try repeats, the first one last. */
@@ -76,15 +88,24 @@ export function drawersOf({ requests, steps }: Journal): Drawer[] {
 
 function setFreshness(journal: Journal, fresh: Freshness): void {
   for (const request of journal.requests) {
-    if (request.draws && !hasSucceeded(request)) request.draws.fresh = request.isRead || request.isForToken ? "all" : fresh;
+    if (request.draws && (request.isIssuer || !hasSucceeded(request))) request.draws.fresh = fresh;
   }
 }
 
 /** Makes the next try sign its unanswered requests again, because the receiver has rejected one. */
-export function renewDraws(journal: Journal, { draws }: Request): void {
-  const selections = RENEWALS.map(fresh => draws?.sources.map((_, at) => Number(isFresh(draws, at, fresh))).join("") ?? "");
-  journal.renewals = RENEWALS.filter((_, at) => at > 0 && selections[at].includes("1") && selections.indexOf(selections[at]) === at);
+export function renewDraws(journal: Journal): void {
+  const open = journal.requests.flatMap(request => (request.draws && !hasSucceeded(request) ? [request.draws] : []));
+  const selections = RENEWALS.map(fresh => open.flatMap(draws => draws.sources.map((_, at) => Number(isFresh(draws, at, fresh)))).join(""));
+  const isDistinct = (fresh: Freshness, at: number): boolean =>
+    fresh === "none" ? open.length > 0 : selections[at].includes("1") && selections.indexOf(selections[at]) === at;
+  journal.renewals = RENEWALS.filter(isDistinct).slice(1);
   setFreshness(journal, "all");
+}
+
+/** Returns whether the try has taken values from another write, whose nonce must not accompany this one. */
+export function hasForeignNonce({ number }: Try, { lenders }: Replay, request: Request): boolean {
+  if (request.state.is === "answered" || !request.identity!.isSigned) return false;
+  return [...lenders].some(lender => lender.usedIn !== number && isRequest(lender) && lender.identity?.isSigned);
 }
 
 /** Selects other values for the next try, after this one has made an unexpected write. Returns false if none remain. */

@@ -6,11 +6,11 @@ import { ownKindOf } from "../options.ts";
 import type { ErrorKind } from "../records.ts";
 import { GONE } from "../statuses.ts";
 import { attemptsOf } from "./backoff.ts";
-import { isRejected, mayHaveExpired, renewCredentials } from "./credentials.ts";
+import { isRejected, mayHaveExpired, renewCredentials, renewIfExpired } from "./credentials.ts";
 import { describeFailure } from "./identity.ts";
 import { remove } from "./journal.ts";
 import { elsewhere, hasLostRace } from "./listeners.ts";
-import type { Request, Try } from "./records.ts";
+import type { Ending, Request, Try } from "./records.ts";
 import { isDeclined } from "./resends.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
 
@@ -39,7 +39,7 @@ export function ignoredFailure(current: Try): Error | undefined {
 /** Takes over a request that has just failed outside any step, because this one has awaited it through a shared queue or promise. */
 function adoptFailure(current: Try): void {
   const request = elsewhere.failed;
-  if (!request || elsewhere.failedAt !== Date.now() || current.lastAt === Date.now()) return;
+  if (!request || request === current.earlierFailure || current.lastAt === Date.now()) return;
   current.last = request;
   if (request.state.is === "answered") return;
   (current.missed ??= []).push(request);
@@ -52,33 +52,30 @@ function adoptFailure(current: Try): void {
 }
 
 /** Classifies an error that no failed request explains. */
-function judgeUnexplained({ step, journal, last }: Try, error: unknown): Verdict {
+function judgeUnexplained({ step, journal, last, missed }: Try, error: unknown): Verdict {
   const { rerun, retry, otherwise } = step.options;
+  // A signal that was aborted stays so.
+  if (missed?.some(it => it.isAborted) || (error as Error | undefined)?.name === "AbortError") return "bug";
   if (rerun) return "transient";
   // Another try would get the recorded answer of a write, and fail in the same way.
   if (last && (!last.isRead || last.position < journal.lastWrite)) {
-    if (retry && hasSucceeded(last)) advise(error, `to send ${last.kind} again after such an error, give the step \`rerun: true\``);
+    if (hasSucceeded(last) && !(error instanceof TypeError)) advise(error, `if it is harmless to send ${last.kind} again, give the step \`rerun: true\``);
     return "bug";
   }
   return retry && (otherwise || journal.failures + 1 < attemptsOf(step)) ? "transient" : "bug";
 }
 
 /** Classifies an error of the function, and prepares the requests that another try must send again. */
-export function judgeThrow(current: Try, error: unknown): Verdict {
+function judgeThrow(current: Try, error: unknown): Verdict {
   // The step itself was not cancelled, so it has awaited work of another step that was.
   if (isCancellation(error)) return "transient";
   adoptFailure(current);
-  const { step, journal, last, missed } = current;
-  const expired = missed?.findLast(it => mayHaveExpired(current, it));
-  if (expired) {
-    renewCredentials(journal, expired);
-    return "restart";
-  }
+  const { step, journal, last } = current;
   if (last?.state.is === "answered" && last.state.isGone) {
     reopen(last);
     return "restart";
   }
-  const own = ownKindOf(step, error);
+  const own = last && outcomeOf(last)?.isDecided ? undefined : ownKindOf(step, error);
   if (own === "transient" && last && !transientRequest(current)) {
     if (isRejected(last)) renewCredentials(journal, last);
     reopen(last);
@@ -87,10 +84,17 @@ export function judgeThrow(current: Try, error: unknown): Verdict {
   if (last && isDeclined(last)) return "declined";
   const marked = kindOf(error, step.caller.frame);
   if (marked) return marked;
-  const failure = last && outcomeOf(last)?.failure;
   const transient = transientRequest(current);
+  // The function has handled a failure after which it has waited for another request.
+  const isHandled = [transient, ...(current.missed ?? [])].some(it => it && it.position > (last?.answeredAt ?? Infinity));
+  const failure = last && !isHandled ? outcomeOf(last)?.failure : undefined;
   // A refusal says nothing about another write, but makes a failed read irrelevant.
   if (transient && (failure !== "refusal" || !transient.isRead)) return "transient";
   if (failure === "refusal" || (failure === "bug" && !step.options.rerun)) return failure;
   return judgeUnexplained(current, error);
+}
+
+export function judgeEnding(current: Try, { by }: Ending, error: unknown): Verdict {
+  if (by === "restart" || renewIfExpired(current)) return "restart";
+  return by === "failure" ? "transient" : judgeThrow(current, error);
 }

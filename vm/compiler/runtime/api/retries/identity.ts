@@ -1,6 +1,6 @@
 // Compares requests exactly, and describes them to operators. A step with one request and no failure computes no digest.
 
-import { QUOTE_MAX, digestOf, fullText, headersOf, lastingHeaders, quoteRequest } from "../contents.ts";
+import { QUOTE_MAX, digestOf, fullText, hasExpiringHeader, headersOf, lastingHeaders, quoteRequest } from "../contents.ts";
 import { messageOf } from "../errors.ts";
 import type { Outgoing } from "../records.ts";
 import { scheduler } from "../tasks.ts";
@@ -16,11 +16,22 @@ export function identify(outgoing: Outgoing): Identity {
   const { credentials, others } = lastingHeaders(headers);
   const ownKey = keyHeader === undefined || libraryKey !== undefined ? "" : headers![keyHeader];
   const contents = `${kind}\n${ownKey}\n${others}\n${fullText(outgoing)}`;
-  return { contents: contents.length > SHORT_TEXT ? digestOf(contents) : contents, credentials: credentials && digestOf(credentials) };
+  return {
+    contents: contents.length > SHORT_TEXT ? digestOf(contents) : contents,
+    credentials: credentials && digestOf(credentials),
+    isSigned: hasExpiringHeader(headers),
+  };
 }
 
 export function identityOf(request: Request): Identity {
   return (request.identity ??= identify(request.outgoing!));
+}
+
+/** Gives a request new credentials. A later try may get the recorded token, and so use the earlier ones again. */
+export function reidentify(request: Request, identity: Identity): void {
+  const { credentials } = identityOf(request);
+  if (credentials !== identity.credentials) (request.hadCredentials ??= []).push(credentials);
+  request.identity = identity;
 }
 
 /** Drops the message of an answered request. A try that repeats the request supplies it again. */

@@ -1,11 +1,11 @@
 // Adds requests and inner steps to the journal of a step, and prepares it for another try.
 
-import { resumes } from "../operator.ts";
+import { labelOf, resumes } from "../operator.ts";
 import { inherited } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { rulesOf } from "../rules.ts";
-import { countUse } from "../tasks.ts";
-import { DRAWS_MAX, drawersOf, replaceDraws, takeDraws } from "./draws.ts";
+import { countUse, scheduler } from "../tasks.ts";
+import { DRAWS_MAX, adoptDraws, drawersOf, takeDraws } from "./draws.ts";
 import { compact, identityOf } from "./identity.ts";
 import type { Draws, Journal, Replay, Request, Try } from "./records.ts";
 import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
@@ -14,7 +14,7 @@ import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./s
 const READ_BYTES_MAX = 2 << 20;
 const BYTES_PER_READ = 256;
 /** The grants of OAuth 2.0 that a client can repeat (RFC 6749 and RFC 7523). */
-const TOKEN_GRANT = /\bgrant_type(=|":")(client_credentials|refresh_token|urn[\w%:-]*jwt-bearer)/;
+const TOKEN_GRANT = /([\n?&]grant_type=|\n\{[^{]*"grant_type":")(client_credentials|refresh_token|urn[\w%:-]*jwt-bearer)/;
 
 /** The tries that have yet to repeat a write. */
 export const replaying = new Set<Try>();
@@ -43,10 +43,18 @@ export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | unde
   if (outgoing.isRead) return request;
   journal.lastWrite = request.position;
   if (current.missed?.length) request.isOptional = true;
+  if (current.replay) adoptDraws(current);
   if (isForToken(outgoing)) request.isForToken = true;
   const doubtSince = step.caller.step ? inherited(step, it => it.doubtSince) : step.doubtSince;
   if (doubtSince !== undefined && !step.options.rerun) assumeSent(request, doubtSince);
   return request;
+}
+
+/** Returns whether a try begins a new inner step where an earlier one began another, as if its name held a counter. */
+function mayReplaceStep({ step, journal, replay, number }: Try, fresh: Step): boolean {
+  if (!replay || replay.hasNewAnswer || step.options.rerun) return false;
+  const others = [...journal.steps!.values()].filter(other => other !== fresh);
+  return others.every(other => other.usedIn !== number) && others.some(other => other.state === "completed" || rulesOf(other).mayHaveActed(other));
 }
 
 export function innerStep(caller: Task, fresh: Step): Step {
@@ -54,9 +62,20 @@ export function innerStep(caller: Task, fresh: Step): Step {
   const { journal } = current;
   const step = (journal.steps ??= new Map()).get(fresh.id) ?? fresh;
   journal.steps.set(step.id, step);
-  replaceDraws(step, takeDraws(current));
-  if (step === fresh) journal.lastWrite = ++journal.events;
   step.usedIn = current.number;
+  const draws = takeDraws(current);
+  if (step === fresh) {
+    step.draws = draws;
+    if (mayReplaceStep(current, step)) step.doubtSince = journal.startedAt;
+    journal.lastWrite = ++journal.events;
+    adoptDraws(current);
+  } else {
+    current.replay?.redrawn.set(step, draws);
+    // A function that skips finished items gives the next one this result.
+    if (fresh.options.repeat && step.state === "completed" && step.id.endsWith(`\0${0}`)) {
+      scheduler("report", "ambiguous", labelOf(step), "the step around it has run again, and matched it by position; give it a `key`");
+    }
+  }
   current.unhandled = undefined;
   current.replay?.lenders.clear();
   return step;
@@ -94,7 +113,7 @@ function beginReplay({ options }: Step, journal: Journal): Replay {
   journal.readBytes = 0;
   const earlier = new Map<string, Request[]>();
   for (const request of journal.requests) {
-    if (options.rerun) reopen(request);
+    if (options.rerun && !outcomeOf(request)?.isDecided) reopen(request);
     request.failures = 0;
     const { contents } = identityOf(request);
     const equal = earlier.get(contents);
@@ -102,7 +121,18 @@ function beginReplay({ options }: Step, journal: Journal): Replay {
     else earlier.set(contents, [request]);
   }
   const expected = new Set(options.rerun ? [] : journal.requests.filter(isExpected));
-  return { earlier, expected, reached: new Map(), hasNewAnswer: false, queue: [], answers: 0, drawers: drawersOf(journal), lenders: new Set() };
+  return {
+    earlier,
+    expected,
+    reached: new Map(),
+    hasNewAnswer: false,
+    queue: [],
+    answers: 0,
+    drawers: drawersOf(journal),
+    cursors: new Map(),
+    redrawn: new Map(),
+    lenders: new Set(),
+  };
 }
 
 export function beginTry(step: Step, journal: Journal): Try {

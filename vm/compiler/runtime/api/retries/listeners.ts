@@ -2,18 +2,18 @@
 
 import { onAbort } from "../aborts.ts";
 import { copyOf } from "../contents.ts";
-import { mark } from "../errors.ts";
+import { advise, mark } from "../errors.ts";
 import type { Message, Outgoing } from "../records.ts";
 import { scheduler } from "../tasks.ts";
 import { remove, retire } from "./journal.ts";
-import type { Ending, Listener, Request, Try } from "./records.ts";
+import type { Listener, Request, Try } from "./records.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 
 /**
  * A queue that several steps share starts one step's request from the code of another. These facts let the step that then gets
- * an error find its cause. Each holds only during the turn at its time.
+ * an error find its cause. Each holds only for a turn.
  */
-export const elsewhere: { failed?: Request; failedAt?: number; cutOffAt?: number } = {};
+export const elsewhere: { failed?: Request; cutOffAt?: number } = {};
 
 /** Returns the try of a listener, unless its step has ended and left the request running. */
 export function tryOf({ current }: Listener): Try | undefined {
@@ -23,7 +23,7 @@ export function tryOf({ current }: Listener): Try | undefined {
 /** Ends a try before its function has ended. The function can make no further request. */
 export function endTry(current: Try, by: "failure" | "restart", reason: string): void {
   current.isAbandoned = true;
-  current.end!({ by, error: mark(new Error(reason), "transient") } satisfies Ending);
+  current.end?.({ by, error: mark(new Error(reason), "transient") });
 }
 
 export function newListener(current: Try | undefined, outgoing: Outgoing): Listener {
@@ -72,7 +72,9 @@ function noteEnd(current: Try, request: Request): void {
 
 function noteFailureOutside(request: Request): void {
   elsewhere.failed = request;
-  elsewhere.failedAt = Date.now();
+  // Keeping the record would also keep its functions, and could block a migration.
+  const forget = (): void => void (elsewhere.failed = undefined);
+  runtime.api.until(() => true).then(forget, forget);
 }
 
 /** Records that the script has got no definite answer, so that its own retry continues this request. */
@@ -94,6 +96,7 @@ export function deliver(listener: Listener, request: Request): void {
   const current = tryOf(listener);
   const { frame } = request.step.caller;
   const isUnseen = !request.isRead && hasSucceeded(request) && hasLostRace(listener);
+  if (isUnseen) request.isUnseen = true;
   detach(listener);
   if (request.state.is !== "answered") miss(listener, request);
   else if (current && isUnseen) (current.missed ??= []).push(request);
@@ -115,6 +118,7 @@ function abort(listener: Listener, reason: unknown): void {
   listener.reject(reason);
   if (!request) return;
   recall(request);
+  if (!current) advise(reason, "to retry after a timeout, put the request and its timer into a step");
   const isBrokenStream = (reason as Message | undefined)?.passing === true;
   if (!current || isBrokenStream || current.timerFiredAt === Date.now()) return miss(listener, request);
   request.isOptional = request.isAborted = true;

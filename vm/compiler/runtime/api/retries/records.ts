@@ -22,9 +22,9 @@ export interface Journal {
   counts?: Map<string, number>;
   reads: number;
   readBytes: number;
-  /** The digests of the credentials that a receiver has rejected, which may therefore change. */
-  rejected?: string[];
-  /** Whether the function has run again for new credentials, and no transient failure has delayed them since. */
+  /** The digests of the credentials that a receiver has rejected, which may therefore change, each with its login if that is known. */
+  rejected?: Map<string, string>;
+  /** Whether the function has run again for new credentials, and has neither been delayed nor made progress since. */
   isRenewed?: boolean;
   /** The choices of fresh values that remain if the current one changes a write. */
   renewals?: Freshness[];
@@ -55,6 +55,8 @@ export interface Try {
   /** The request that has ended last, and when. */
   last?: Request;
   lastAt?: number;
+  /** A failure outside it that has preceded its start, and so cannot explain its errors. */
+  earlierFailure?: Request;
   /** The requests whose definite answers the function has missed, and which it may retry by itself. */
   missed?: Request[];
   /** Those of them after whose failure it has made no other request. */
@@ -84,8 +86,10 @@ export interface Replay {
   answers: number;
   /** The requests and inner steps whose draws it has not used up, the next one last. */
   drawers: Drawer[];
-  /** The next index of each source in the draws of that one. */
-  cursors?: Map<string, number>;
+  /** The next index of each source in their draws. */
+  cursors: Map<Drawer, Record<string, number>>;
+  /** The values from which it has repeated requests and inner steps. */
+  redrawn: Map<Drawer, Draws | undefined>;
   /** Those from which it has taken a value since it last repeated a write. */
   lenders: Set<Drawer>;
   /** The clock reading that it has repeated last, and the real time of that. */
@@ -95,7 +99,7 @@ export interface Replay {
 export type Drawer = Request | Step;
 
 /** Which of the recorded values a try replaces with fresh ones. */
-export type Freshness = "all" | "packages" | "clocks" | "last" | "first";
+export type Freshness = "all" | "packages" | "clocks" | "last" | "first" | "none";
 
 /** The clock readings and random values that precede a request or an inner step. */
 export interface Draws {
@@ -112,6 +116,8 @@ export interface Draws {
 export interface Identity {
   contents: string;
   credentials: string;
+  /** Whether it has a date, nonce or signature in a header, which the digests leave out. */
+  isSigned: boolean;
 }
 
 export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "libraryKey"> {
@@ -123,6 +129,7 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   /** The message, for as long as it may be resent. Then only `identity` and the start of `text` remain. */
   outgoing?: Outgoing;
   identity?: Identity;
+  hadCredentials?: string[];
   text: string;
   /** The value of the idempotency header with which it was first sent. */
   firstKey?: unknown;
@@ -139,8 +146,14 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   isOptional?: boolean;
   /** Whether the script has aborted it for another reason than a timeout of its step. */
   isAborted?: boolean;
+  /** Whether its answer has arrived after it had lost a race. The script may still have awaited it later. */
+  isUnseen?: boolean;
+  /** Whether the function has made another write after it had failed. */
+  isPassedOver?: boolean;
   /** Whether it only fetches an access token, and so counts as no effect. */
   isForToken?: boolean;
+  /** Whether its answer has held credentials that were rejected later. */
+  isIssuer?: boolean;
   /** Whether its next attempt has new credentials. */
   isRenewed?: boolean;
   isReported?: boolean;

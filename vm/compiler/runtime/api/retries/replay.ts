@@ -2,7 +2,8 @@
 
 import type { Outgoing } from "../records.ts";
 import { sleepUntil } from "../tasks.ts";
-import { identify, identityOf } from "./identity.ts";
+import { findRenewed } from "./credentials.ts";
+import { identify, identityOf, reidentify } from "./identity.ts";
 import { remove, replaying } from "./journal.ts";
 import type { Replay, Request, Try } from "./records.ts";
 import { hasSucceeded, isInDoubt } from "./states.ts";
@@ -42,26 +43,37 @@ export function forgetExpected(current: Try, request: Request): void {
 export function takeEqual(current: Try, replay: Replay, outgoing: Outgoing): Request | undefined {
   const identity = identify(outgoing);
   const candidates = replay.earlier.get(identity.contents);
-  const mayChange = (it: Request): boolean => current.journal.rejected?.includes(identityOf(it).credentials) === true;
-  const found = candidates?.find(it => identityOf(it).credentials === identity.credentials) ?? candidates?.find(mayChange);
+  const isEqual = (it: Request): boolean => [identityOf(it).credentials, ...(it.hadCredentials ?? [])].includes(identity.credentials);
+  const found = candidates?.find(isEqual) ?? (candidates && findRenewed(current.journal, candidates, outgoing));
   if (!found) return undefined;
   remove(candidates, found);
-  found.identity = identity;
+  reidentify(found, identity);
   found.usedIn = current.number;
   if (found.isRead) return found;
   forgetExpected(current, found);
   replay.reached.set(found.kind, Math.max(found.position, replay.reached.get(found.kind) ?? 0));
-  replay.lenders.clear();
   return found;
 }
 
 /** Returns the write of an earlier try of which a new one may be a changed copy. */
-export function conflictOf({ journal }: Try, replay: Replay, { kind }: Outgoing): Request | undefined {
+export function conflictOf({ journal }: Try, replay: Replay, outgoing: Outgoing): Request | undefined {
+  const { kind } = outgoing;
   const expected = [...replay.expected];
-  // A function that has repeated a later write of this kind skips what it has finished.
-  const isSkipped = (it: Request): boolean => hasSucceeded(it) && it.position < (replay.reached.get(kind) ?? 0);
+  const equal = replay.earlier.get(identify(outgoing).contents) ?? [];
+  // A function that has repeated a write which followed this one's answer skips what it has finished.
+  const isSkipped = (it: Request): boolean => hasSucceeded(it) && it.answeredAt! < (replay.reached.get(kind) ?? 0) && !equal.includes(it);
   const similar = expected.filter(it => it.kind === kind && !isSkipped(it));
   if (similar.length > 0) return similar.find(it => !hasSucceeded(it)) ?? similar[0];
   // With only recorded answers, the same code makes no other write. After a rejection, it may first fetch a token.
-  return replay.hasNewAnswer || journal.rejected ? undefined : expected.find(it => isInDoubt(it) && !it.isOptional);
+  return replay.hasNewAnswer || journal.rejected ? undefined : expected.find(it => !it.isOptional && (isInDoubt(it) || (hasSucceeded(it) && replay.reached.size === 0)));
+}
+
+/** Returns a write that an earlier try has made after this one had failed: perhaps in its place, or to reverse one before it. */
+export function substituteOf({ journal, replay }: Try, { isPassedOver, state, kind, position }: Request): Request | undefined {
+  if (!isPassedOver || state.is === "answered") return undefined;
+  const kindsBefore = new Set(journal.requests.filter(it => it.position < position && !it.isRead && !it.isForToken).map(it => it.kind));
+  if (state.is !== "unsent" && kindsBefore.size === 0) return undefined;
+  // The script's own retry repeats the requests before this one, such as a login.
+  const isReaction = (it: Request): boolean => it.isOptional === true && (it.kind === kind || !kindsBefore.has(it.kind));
+  return [...replay!.expected].find(it => it.position > position && isReaction(it) && (hasSucceeded(it) || isInDoubt(it)));
 }

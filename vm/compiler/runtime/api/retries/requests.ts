@@ -4,20 +4,21 @@ import { copyOf, digestOf, quoteRequest, textOf } from "../contents.ts";
 import { labelOf, requireDecision } from "../operator.ts";
 import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
-import { nextRequestId, scheduler } from "../tasks.ts";
+import { hasOutlivedStep, nextRequestId, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
-import { isRejected } from "./credentials.ts";
-import { replaceDraws, replan, takeDraws } from "./draws.ts";
+import { isRejected, mayHaveExpired } from "./credentials.ts";
+import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
 import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
 import { addRequest, isForToken, newRequest, remove, replaying } from "./journal.ts";
 import { attach, cutOff, endTry, hasLostRace, newListener } from "./listeners.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
-import { awaitPosition, conflictOf, forgetExpected, quiescence, takeEqual } from "./replay.ts";
+import { awaitPosition, conflictOf, forgetExpected, quiescence, substituteOf, takeEqual } from "./replay.ts";
 import { awaitDecision, pursue } from "./resends.ts";
-import { hasSucceeded, isInDoubt, reportDoubt, resolveReport } from "./states.ts";
+import { hasSucceeded, isInDoubt, keepFailure, reportDoubt, resolveReport } from "./states.ts";
 
 export const CHANGED_ADVICE = "compute changing values before the step, or give each write a step of its own";
 export const QUEUE_ADVICE = "if steps share a queue, write `queue.add(() => step(…))`";
+const OTHER_VALUES = "the function runs again with other times and random values";
 
 /** A write that a new one may repeat although it differs. */
 interface Conflict {
@@ -45,29 +46,28 @@ function addAlone(caller: Task, listener: Listener): Request {
   return request;
 }
 
-/** Returns the requests of the same kind that the script has given up waiting for, and so may be about to retry. */
-function givenUp({ frame }: Task, { current, outgoing }: Listener): Request[] {
-  const isGivenUp = ({ kind, listener, state }: Request): boolean => {
-    if (kind !== outgoing.kind || (state.is === "open" && listener && state.startedAt === Date.now() && state.before.is === "unsent")) return false;
-    return !listener || hasLostRace(listener);
-  };
-  if (current) return [...(current.missed ?? []), ...(outgoing.isRead ? [] : current.waiting)].filter(isGivenUp);
-  // No retry follows a day later.
-  const isRecent = ({ listener, state }: Request): boolean =>
-    listener !== undefined || state.is === "open" || (state.is !== "unsent" && Date.now() - state.since < KEY_LIFETIME);
-  frame.unanswered = frame.unanswered?.filter(isRecent) ?? [];
-  return frame.unanswered.filter(isGivenUp);
+/** Leaves out the requests that this turn has begun, so that a batch does not examine each of its own. */
+function withoutNew(requests: Request[]): Request[] {
+  const first = requests.findIndex(({ state, sends, listener }) => listener && sends === 1 && state.is === "open" && state.startedAt === Date.now());
+  return requests.slice(0, first < 0 ? undefined : first);
 }
 
-function findOwnRetry({ current, outgoing }: Listener, candidates: Request[], draws: Draws | undefined): Request | undefined {
+/** Returns the requests of the same kind that the script has given up waiting for, and so may be about to retry. */
+function givenUp({ frame }: Task, { current, outgoing }: Listener): Request[] {
+  const isGivenUp = ({ kind, listener }: Request): boolean => kind === outgoing.kind && (!listener || hasLostRace(listener));
+  if (current) return [...(current.missed ?? []), ...(outgoing.isRead ? [] : withoutNew(current.waiting))].filter(isGivenUp);
+  // No retry follows a day later.
+  const isOver = ({ listener, state }: Request): boolean =>
+    !listener && state.is !== "open" && (state.is === "unsent" || Date.now() - state.since >= KEY_LIFETIME);
+  const unanswered = frame.unanswered ?? [];
+  for (const over of withoutNew(unanswered).filter(isOver)) remove(unanswered, over);
+  return withoutNew(unanswered).filter(isGivenUp);
+}
+
+function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | undefined {
   if (candidates.length === 0) return undefined;
-  const identity = identify(outgoing);
-  const similar = candidates.filter(it => identityOf(it).contents === identity.contents);
-  // Other credentials are another user's, unless the script has fetched or signed something since the rejection.
-  const isRenewed = (it: Request): boolean => isRejected(it) && (draws !== undefined || current?.last !== it);
-  const found = similar.find(it => identityOf(it).credentials === identity.credentials) ?? similar.find(isRenewed);
-  if (found) found.identity = identity;
-  return found;
+  const { contents, credentials } = identify(outgoing);
+  return candidates.find(it => !it.isUnseen && identityOf(it).contents === contents && identityOf(it).credentials === credentials);
 }
 
 /** Suspends the run before a write is sent. The decision is about the new write, which replaces the earlier one. */
@@ -76,7 +76,7 @@ async function askAboutConflict(listener: Listener, request: Request, { earlier,
   await awaitDecision(listener, request, requireDecision(request.step, "E0364", problem), Date.now());
   if (earlier.state.is === "unsent") scheduler("report", "ambiguous", labelOf(earlier.step), `${earlier.kind} was replaced before it was performed`);
   resolveReport(earlier);
-  if (!hasSucceeded(earlier)) remove(earlier.step.journal?.requests, earlier);
+  earlier.isOptional = earlier.isReported = true;
   remove(earlier.step.caller.frame.unanswered, earlier);
   for (const other of replaying) forgetExpected(other, earlier);
 }
@@ -93,7 +93,7 @@ function conflictElsewhere({ current, promise }: Listener): Conflict | undefined
 function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | undefined {
   const { current, outgoing } = listener;
   if (current?.step.options.rerun || isForToken(outgoing)) return undefined;
-  const unsettled = candidates.find(it => isInDoubt(it) || hasSucceeded(it));
+  const unsettled = candidates.find(it => isInDoubt(it) || hasSucceeded(it) || (current && mayHaveExpired(current, it)));
   if (unsettled && !current) return { earlier: unsettled, advice: "put the request and its retries into a step" };
   if (unsettled?.isAborted) return { earlier: unsettled, advice: "give each write a step of its own" };
   if (unsettled) {
@@ -102,19 +102,32 @@ function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | un
     endTry(current!, "failure", describeFailure(unsettled));
     return undefined;
   }
+  for (const failed of current?.missed ?? []) failed.isPassedOver = true;
   if (current?.replay) {
     const earlier = conflictOf(current, current.replay, outgoing);
-    if (replan(current, current.replay, earlier !== undefined)) endTry(current, "restart", "the function runs again with other times and random values");
+    if (replan(current, current.replay, earlier !== undefined)) endTry(current, "restart", OTHER_VALUES);
     if (earlier) return { earlier, advice: CHANGED_ADVICE };
   }
-  return conflictElsewhere(listener);
+  return outgoing.options.isOneWay ? undefined : conflictElsewhere(listener);
 }
 
 async function repeatRecorded(listener: Listener, request: Request, draws: Draws | undefined): Promise<void> {
-  replaceDraws(request, draws);
+  const current = listener.current!;
+  const replay = current.replay!;
+  if (hasForeignNonce(current, replay, request) && replan(current, replay, false)) endTry(current, "restart", OTHER_VALUES);
+  if (!request.isRead && !request.isIssuer) replay.lenders.clear();
+  replay.redrawn.set(request, draws);
   request.libraryKey = listener.outgoing.libraryKey;
   attach(listener, request);
-  if (request.state.is === "answered") await awaitPosition(listener.current!, request.answeredAt ?? request.position);
+  const substitute = request.isRead ? undefined : substituteOf(current, request);
+  // The script has sent the same write with other credentials, and will do so again.
+  if (substitute && isRejected(request) && identityOf(substitute).contents === identityOf(request).contents) keepFailure(request);
+  if (request.state.is === "answered") await awaitPosition(current, request.answeredAt ?? request.position);
+  if (substitute && request.state.is !== "answered" && !current.isAbandoned) {
+    await awaitPosition(current, Infinity);
+    // Concurrent code has repeated it by now.
+    if (replay.expected.has(substitute)) await askAboutConflict(listener, request, { earlier: substitute, advice: CHANGED_ADVICE });
+  }
   await pursue(listener, request);
 }
 
@@ -137,12 +150,14 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
     candidates = givenUp(caller, listener);
   }
   if (listener.isDetached) return;
-  const retried = findOwnRetry(listener, candidates, draws);
+  const retried = findOwnRetry(listener, candidates);
   if (retried) return await continueOwnRetry(listener, retried);
   const recorded = current?.replay && takeEqual(current, current.replay, outgoing);
   if (recorded) return await repeatRecorded(listener, recorded, draws);
   // Concurrent code may yet repeat the expected writes.
-  if (!outgoing.isRead && replaying.size > 0) await (current?.replay ? awaitPosition(current, Infinity) : quiescence());
+  const canWait = !outgoing.isRead && !outgoing.options.isOneWay;
+  const mayBeStray = canWait && caller.frame.hasQueuedWork;
+  if (mayBeStray || (canWait && replaying.size > 0)) await (current?.replay ? awaitPosition(current, Infinity) : quiescence());
   if (listener.isDetached) return;
   const conflict = outgoing.isRead ? undefined : checkNewWrite(listener, candidates);
   // The cancellation of the try ends this wait.
@@ -155,6 +170,9 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
     reportDoubt(conflict.earlier);
     await askAboutConflict(listener, request, conflict);
     current?.journal.requests.push(request);
+  } else if (mayBeStray && hasOutlivedStep()) {
+    const problem = `is about to send ${quoteRequest(request)}, perhaps for a step that has given up (${QUEUE_ADVICE})`;
+    await awaitDecision(listener, request, requireDecision(request.step, "E0364", problem), Date.now());
   }
   await pursue(listener, request);
 }
@@ -162,11 +180,12 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
 /** Returns the promise of the answer. */
 export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   const current = caller.step && (caller.attempt as Try);
+  if (!current && hasOutlivedStep()) caller.frame.hasHandover = true;
   freezeMessage(outgoing);
   const listener = newListener(current, outgoing);
   const draws = current && takeDraws(current);
   const mayRepeat = current ? current.replay || current.missed || current.timerFiredAt !== undefined : caller.frame.unanswered?.length;
-  if (mayRepeat || replaying.size > 0) {
+  if (mayRepeat || replaying.size > 0 || caller.frame.hasQueuedWork) {
     if (current) current.unhandled = undefined;
     match(caller, listener, draws).catch(error => cutOff(listener, error));
   } else {

@@ -1,6 +1,6 @@
 // Resends a request, with the same bytes and the same key, while the script keeps waiting for its answer.
 
-import { locate } from "../errors.ts";
+import { locate, restoreClass } from "../errors.ts";
 import { commitDecision, requireDecision, resumes, suspend, takeRevival } from "../operator.ts";
 import type { Decision } from "../operator.ts";
 import { KEY_LIFETIME, option } from "../options.ts";
@@ -13,8 +13,8 @@ import { hold, release } from "./clock.ts";
 import { isRejected, mayHaveExpired, noteRejection, renewCredentials } from "./credentials.ts";
 import { describeFailure, describeRequest } from "./identity.ts";
 import { cutOff, deliver, endTry, tryOf } from "./listeners.ts";
-import type { Listener, Request } from "./records.ts";
-import { applyDecision, outcomeOf, recall, reopen } from "./states.ts";
+import type { Listener, Request, Try } from "./records.ts";
+import { applyDecision, hasSucceeded, outcomeOf, recall, reopen } from "./states.ts";
 import type { Open } from "./states.ts";
 
 /** What follows a failed attempt. */
@@ -27,10 +27,10 @@ function expiryOf(request: Request, since: number): number {
 /** Returns why a write that may have taken effect cannot simply be sent again. */
 function obstacleTo(request: Request): string | undefined {
   const { state, step } = request;
-  if (state.is !== "unknown" || request.isForToken) return undefined;
+  if (state.is !== "unknown") return undefined;
   if (request.type === "worker") return "a call to a worker is never sent twice";
   if (option(step, "idempotent") === false) return "the step has `idempotent: false`";
-  if (step.options.rerun) return undefined;
+  if (step.options.rerun || request.isForToken) return undefined;
   // New credentials may get a definite answer.
   if (state.obstacle && !request.isRenewed) return state.obstacle;
   return Date.now() >= expiryOf(request, state.since) ? "its idempotency key may have expired" : undefined;
@@ -65,7 +65,9 @@ function reactionTo(listener: Listener, request: Request, attempt: Open, isResum
   if (attempt.parts || (current && step.options.rerun)) return "deliver";
   if (state.is === "unknown" && state.obstacle && obstacleTo(request)) return "resend";
   request.failures++;
-  if (request.failures + (current?.journal.failures ?? 0) >= attemptsOf(step)) return current ? "deliver" : "suspend";
+  // Nothing may wait for a read that has outlived its step, such as the loser of `Promise.any`.
+  const mayFail = current || (request.isRead && listener.current);
+  if (request.failures + (current?.journal.failures ?? 0) >= attemptsOf(step)) return mayFail ? "deliver" : "suspend";
   // Nothing is gained by waiting before an operator is asked.
   return obstacleTo(request) ? "resend" : "back off";
 }
@@ -117,18 +119,28 @@ function replayAnswer(listener: Listener, request: Request): void {
   deliver(listener, request);
 }
 
+/** Gives a step its attempts back once a write that had failed has succeeded. */
+function noteProgress({ journal }: Try, request: Request, { before }: Open): void {
+  if (request.isIssuer || !hasSucceeded(request)) return;
+  if (request.isRenewed) journal.isRenewed = false;
+  if (!request.isRead && !request.step.options.rerun && before.outcome?.failure) journal.failures = 0;
+}
+
 /** Handles the end of an attempt. Returns a promise if the next one must wait. */
 function afterAttempt(listener: Listener, request: Request, attempt: Open, isResumed: boolean): Promise<void> | void {
   const outcome = outcomeOf(request);
   const isRevived = takeRevival();
-  if (listener.current?.replay && !attempt.isRecalled) listener.current.replay.hasNewAnswer = true;
+  const { current } = listener;
+  if (current?.replay && !attempt.isRecalled) current.replay.hasNewAnswer = true;
+  if (current && request.sends > 1) noteProgress(current, request, attempt);
   // The listener has got none of the parts of a recalled attempt.
   if (!outcome?.failure) return outcome && !attempt.isRecalled ? deliver(listener, request) : undefined;
   request.isRenewed &&= false;
   if (isRevived && outcome.failure === "refusal") return revive(listener, request);
   switch (reactionTo(listener, request, attempt, isResumed)) {
     case "deliver":
-      if (outcome.isThrown) locate(outcome.value);
+      locate(outcome.value);
+      restoreClass(outcome.value);
       return deliver(listener, request);
     case "back off":
       return awaitBackoff(listener, request, attempt.startedAt);
@@ -137,8 +149,8 @@ function afterAttempt(listener: Listener, request: Request, attempt: Open, isRes
       return awaitDecision(listener, request, suspend(request.step, "E0361", problem), attempt.startedAt);
     }
     case "rerun":
-      endTry(listener.current!, "restart", describeFailure(request));
-      return renewCredentials(listener.current!.journal, request);
+      endTry(current!, "restart", describeFailure(request));
+      return renewCredentials(current!.journal, request);
     case "resend":
   }
 }

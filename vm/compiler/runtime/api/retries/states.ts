@@ -103,6 +103,8 @@ function judgeResponse(request: Request, { before }: Open, answer: Message): Mea
   if (status < 400) return "success";
   if (isThrottled(answer)) return "throttled";
   if (request.isRead) return meaningOf(status, false);
+  // The status is that of the page to which a completed write may have led.
+  if (GONE.includes(status) && isRedirected(request.outgoing!.message as Message, answer)) return "inconclusive";
   const isResent = before.is === "unknown" || answer.repeated === true || (status === 409 && before.isDecided === true);
   // A stored response is that of the first attempt.
   return meaningOf(status, (isResent && !isStoredReplay(answer)) || isAboutKey(answer));
@@ -179,7 +181,7 @@ export function recall({ type, state }: Request): void {
 export function reopen(request: Request): void {
   const { state } = request;
   if (state.is !== "answered") return;
-  if (request.isRead || request.isForToken || state.outcome.failure) {
+  if (request.isRead || request.isForToken || state.outcome.failure || (request.isIssuer && request.type === "worker")) {
     request.key += "\0";
     request.state = NEW;
   } else if (request.type !== "worker") {
@@ -188,9 +190,15 @@ export function reopen(request: Request): void {
   }
 }
 
+/** Makes a failure the recorded answer, because the function has gone on from it. */
+export function keepFailure(request: Request): void {
+  const outcome = outcomeOf(request);
+  if (request.state.is === "unsent" && outcome) request.state = { is: "answered", since: Date.now(), outcome };
+}
+
 /** Records that an earlier execution, whose requests are not known, may have sent this one. */
 export function assumeSent(request: Request, since: number): void {
-  request.state = { is: "unknown", since, obstacle: "an earlier execution or its undo was stopped midway" };
+  request.state = { is: "unknown", since, obstacle: "an earlier execution, try or undo was stopped midway" };
 }
 
 /** Returns the state for a later execution, which no reply to an open call can reach. */
@@ -217,6 +225,7 @@ export function applyDecision(request: Request, decision: Decision): void {
 /** Records the reply that an operator has given to a request between two attempts. */
 export function applyReply(request: Request, value: unknown, isThrown: boolean): void {
   endAttempt(request, { startedAt: Date.now(), before: request.state } as Open, value, isThrown);
+  outcomeOf(request)!.isDecided = true;
 }
 
 /** Lists a write whose effect the script does not know of, until it is settled. A worker reports its own calls. */

@@ -33,6 +33,7 @@ export function abandon({ journal }: Step): void {
 function checkWrite(step: Step, journal: Journal, request: Request): void {
   const isLeftOut = request.usedIn < journal.tries;
   // A request for which the script still waits continues without its step.
+  if (request.listener && !request.outgoing!.options.isOneWay) step.caller.frame.hasHandover = true;
   if (request.listener || request.isForToken || (isLeftOut && step.options.rerun)) return;
   if (request.state.is === "unsent" && outcomeOf(request)?.failure === "transient" && !request.isOptional) {
     scheduler("report", "ambiguous", labelOf(step), `it has completed although ${request.kind} was not performed`);
@@ -65,7 +66,7 @@ function refuse(step: Step, journal: Journal, error: unknown): void {
   abandon(step);
   step.doubtSince = undefined;
   const refused = journal.requests.findLast(request => outcomeOf(request)?.failure === "refusal");
-  const issuer = refused && issuerOf(journal, refused);
+  const issuer = refused && issuerOf(journal, refused.outgoing);
   const withoutLogin = { ...step, journal: { ...journal, requests: journal.requests.filter(request => request !== issuer) } };
   if ((step.options.undo || step.options.key !== undefined) && mayHaveActed(withoutLogin)) {
     scheduler("report", "not-undone", labelOf(step), "it was refused after an earlier write; give each write a step of its own");

@@ -1,19 +1,20 @@
 // Runs the function of a step. It runs again only if resending a request cannot help.
 
 import { FinalError, coded, dismiss, isCancellation, mark, messageOf } from "../errors.ts";
-import { commitDecision, requireDecision, resumes, suspend } from "../operator.ts";
+import { commitDecision, labelOf, requireDecision, resumes, suspend } from "../operator.ts";
 import type { Step, Task } from "../records.ts";
+import { execute } from "../rules.ts";
 import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
-import { ignoredFailure, judgeThrow, transientRequest } from "./failures.ts";
+import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
 import type { Verdict } from "./failures.ts";
 import { describeFailure, describeRequest } from "./identity.ts";
 import { beginTry, replaying } from "./journal.ts";
 import { attach, cutOff, elsewhere, newListener } from "./listeners.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
 import { CHANGED_ADVICE, QUEUE_ADVICE } from "./requests.ts";
-import { countText, pursue } from "./resends.ts";
+import { countText, isDeclined, pursue } from "./resends.ts";
 import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 
 /** The most tries that follow each other without counting as failures. */
@@ -38,20 +39,55 @@ function callFunction(current: Try): Promise<Ending> {
   return promise;
 }
 
-/** Applies the option `timeout`. While the function only waits for answers, its requests are resent, and it keeps running. */
+/** Returns the requests for which a step or its inner steps wait. */
+function awaitedRequests({ journal }: Step): Request[] {
+  const inner = [...(journal?.steps?.values() ?? [])].flatMap(awaitedRequests);
+  return [...(journal?.requests.filter(request => request.listener) ?? []), ...inner];
+}
+
+/**
+ * Applies the option `timeout`. The function keeps running while its requests are resent, because another try would only get the
+ * same answers, and wait for the same ones.
+ */
 async function limitTime(current: Try, ended: Promise<Ending>, timeout: number): Promise<Ending> {
-  const { step, journal, waiting } = current;
-  for (;;) {
-    const ending = await Promise.race([ended, runtime.runIn(current.scope!, () => runtime.api.sleep(timeout))]);
+  const { step, journal } = current;
+  for (let delay = 0; ; ) {
+    const ending = await Promise.race([ended, runtime.runIn(current.scope!, () => runtime.api.sleep(delay + timeout))]);
     if (ending) return ending;
-    const isStreaming = waiting.some(({ state }) => state.is === "open" && state.parts);
-    const failures = waiting.reduce((most, request) => Math.max(most, request.failures), 0) + journal.failures + 1;
-    waiting.forEach(timeOut);
-    if (waiting.length === 0 || isStreaming || step.options.rerun || failures >= attemptsOf(step)) {
+    const error = coded(new Error(`the step has no result after ${timeout} ms`), "E0317");
+    const awaited = awaitedRequests(step);
+    const failures = current.waiting.reduce((most, request) => Math.max(most, request.failures), 0) + journal.failures + 1;
+    const isStreaming = current.waiting.some(({ state }) => state.is === "open" && state.parts);
+    if (failures < attemptsOf(step)) awaited.forEach(timeOut);
+    if (isStreaming || step.options.rerun || failures >= attemptsOf(step)) {
       current.isAbandoned = true;
-      return { by: "failure", error: coded(new Error(`the step has no result after ${timeout} ms`), "E0317") };
+      noteQueuedWork(current);
+      return { by: "failure", error };
     }
-    journal.failures++;
+    delay = delayOf(step, undefined, ++journal.failures);
+  }
+}
+
+/** Notes that a try ends before its function. If that waits for no request of its own, a shared queue may make or have made one for it. */
+function noteQueuedWork({ step, journal, number }: Try): void {
+  const hasOwnWait =
+    journal.requests.some(({ usedIn, state }) => usedIn === number && state.is !== "answered") ||
+    [...(journal.steps?.values() ?? [])].some(({ state }) => state === "running" || state === "interrupted");
+  if (hasOwnWait || step.options.rerun) return;
+  step.caller.frame.hasQueuedWork = true;
+  if (!step.caller.frame.hasHandover) return;
+  step.doubtSince ??= Date.now();
+  elsewhere.cutOffAt = Date.now();
+}
+
+/** Asks about each inner step that an earlier try has interrupted, and that the function has left out. */
+async function settleLeftOutSteps({ step, journal, number }: Try): Promise<void> {
+  for (const inner of journal.steps?.values() ?? []) {
+    if (inner.usedIn === number || inner.state !== "interrupted" || inner.fallback) continue;
+    const decision = await requireDecision(step, "E0364", `has run again without finishing ${labelOf(inner)} (${CHANGED_ADVICE})`);
+    await commitDecision();
+    // The journal of an earlier execution has no functions.
+    if (decision.action === "resend" && inner.caller) await execute(inner);
   }
 }
 
@@ -89,7 +125,8 @@ function abandonTry(current: Try): void {
 /** Suspends the run until an operator lets the step try again, or ends it. Returns the step's result if the operator gives it. */
 async function awaitResume({ step, journal }: Try, request: Request | undefined, error: unknown): Promise<[unknown] | undefined> {
   const reason = request && outcomeOf(request)?.failure ? describeFailure(request) : messageOf(error) + (request ? `, and waits for ${request.kind}` : "");
-  const decision = await suspend(step, "E0361", `has failed ${countText(journal.failures)}: ${reason}`);
+  const advice = step.isUndo || (request && isDeclined(request)) ? "" : "; to give up instead of waiting for a resume, add `otherwise`";
+  const decision = await suspend(step, "E0361", `has failed ${countText(journal.failures)}: ${reason}${advice}`);
   journal.failures = 0;
   if (!decision) return undefined;
   if (decision.action === "answer" && !request) return [decision.value];
@@ -103,7 +140,8 @@ async function awaitResume({ step, journal }: Try, request: Request | undefined,
 
 /** Asks before another try if the cancelled work that the function has awaited had a write in flight. */
 async function confirmRerun({ step }: Try): Promise<[unknown] | undefined> {
-  const decision = await requireDecision(step, "E0364", `has awaited a write of another step, which has failed (${QUEUE_ADVICE})`);
+  const decision = await requireDecision(step, "E0364", `may have a write in flight that another step has started for it (${QUEUE_ADVICE})`);
+  step.doubtSince = undefined;
   await commitDecision();
   if (decision.action === "fail") throw new FinalError(decision.message);
   return decision.action === "answer" ? [decision.value] : undefined;
@@ -126,14 +164,16 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
   const isResumed = current.resumes !== resumes;
   if (verdict === "bug" && !isResumed) throw mark(error, verdict, frame);
-  const isCutOff = isCancellation(error) && elsewhere.cutOffAt === Date.now();
+  const isCutOff = (isCancellation(error) || step.doubtSince === Date.now()) && elsewhere.cutOffAt === Date.now();
   const request = verdict === "declined" ? current.last : (transientRequest(current) ?? current.waiting.find(isInDoubt) ?? current.waiting[0]);
   dismiss(error);
   await cancelTry(current);
   if (verdict === "refusal") throw mark(error, verdict, frame);
   if (isCutOff) return await confirmRerun(current);
   if (verdict === "restart" || verdict === "bug") return undefined;
-  journal.failures += Math.max(request?.failures ?? 0, 1);
+  // The request has counted the failure that the function has seen, but not a timeout.
+  journal.failures += (request?.failures ?? 0) + (request?.failures && outcomeOf(request)?.failure ? 0 : 1);
+  journal.isRenewed = false;
   if (verdict !== "declined" && journal.failures < attemptsOf(step)) {
     step.hasBackedOff = true;
     await backOff(step, request, error, delayOf(step, request, journal.failures));
@@ -149,26 +189,31 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
   const { caller, options } = step;
   for (let restarts = 0; ; ) {
     const current = beginTry(step, journal);
+    if (elsewhere.failed) current.earlierFailure = elsewhere.failed;
     const task: Task = { frame: caller.frame, names: { id: journal.id }, step, attempt: current, saga: caller.saga, outer: caller };
     current.scope = scheduler("beginTask", task, current.replay ? "try" : "plain", current.number);
     try {
       const ended = callFunction(current);
       const ending = await (options.timeout === undefined ? ended : limitTime(current, ended, options.timeout));
       current.drawsLeft = 0;
+      current.end = undefined;
       if (current.replay) replaying.delete(current);
       const error = ending.by !== "return" ? ending.error : (current.unhandled || step.isUndo) && ignoredFailure(current);
       if (ending.by === "return" && !error) {
-        if (current.replay) await settleLeftOut(current);
-        if (current.replay) scheduler("endTask", current.scope);
+        if (!current.replay) return ending.value;
+        await settleLeftOut(current);
+        if (!options.rerun) await settleLeftOutSteps(current);
+        scheduler("endTask", current.scope);
         return ending.value;
       }
       scheduler("endTask", current.scope, error);
-      const verdict = ending.by === "failure" ? "transient" : ending.by === "restart" ? "restart" : judgeThrow(current, error);
+      const verdict = judgeEnding(current, ending, error);
       restarts = verdict === "restart" ? restarts + 1 : 0;
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
     } catch (error) {
       replaying.delete(current);
+      if (current.end && isCancellation(error)) noteQueuedWork(current);
       abandonTry(current);
       throw error;
     }

@@ -12,7 +12,7 @@ use super::actions::{Action, Form, actions_of, excerpt};
 use super::findings::Finding;
 use super::past::{Alarm, Past, RunState, alarms_of};
 use crate::protocol::migration::{Difference, DifferenceKind};
-use crate::protocol::{CallId, Input, Note, Outcome, TurnContext};
+use crate::protocol::{CallId, Effect, Input, Intent, Note, Outcome, TurnContext};
 use crate::tasks::migration::Side;
 use crate::tasks::turn::run_tasks;
 use crate::tasks::{EMPTY_TABLE, Table};
@@ -298,8 +298,31 @@ impl<'a> Replay<'a> {
                 self.skip(&action);
             }
         }
+        self.confirm_old_recalls(&turn.effects);
         self.divergence.is_some()
             || (turn.outcome != Outcome::Deferred && !turn.notes.contains(&Note::Dropped))
+    }
+
+    /// Replies to the recalls of calls from before semantics version 7, which ended without a reply.
+    fn confirm_old_recalls(&mut self, effects: &[Effect]) {
+        for effect in effects {
+            if let Effect::Send {
+                message: error @ Data::Error(_),
+                intent: Intent::Withdraw(call),
+                ..
+            } = effect
+                && let Some((old, _)) =
+                    (self.pairs.iter()).rfind(|(_, new)| new.number == Some(call.number))
+                && let Some(number) = old.number
+                && !(CallId { number, ..*call }).records_release()
+            {
+                self.made_up.push_back(Input::Reply {
+                    call: *call,
+                    body: error.clone(),
+                    sender: None,
+                });
+            }
+        }
     }
 
     /// Pairs an action with one of the run, or returns it.

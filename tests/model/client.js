@@ -1,0 +1,12 @@
+// An HTTP client that throws for a failed status, as SDKs do.
+
+export async function request(method, path, body, options) {
+  const response = await fetch(`https://bank.example/${path}`, { method, body: body && JSON.stringify(body), ...options });
+  if (!response.ok) throw Object.assign(new Error(`${path}: ${response.status}`), { status: response.status });
+  return response.json();
+}
+
+export const post = (path, body = {}, options = {}) => request("POST", path, body, options);
+export const get = (path, options) => request("GET", path, undefined, options);
+export const soon = () => ({ signal: AbortSignal.timeout(5000) });
+export const bearer = token => ({ headers: { authorization: `Bearer ${token}` } });
