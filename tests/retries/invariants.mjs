@@ -83,7 +83,9 @@ function* sameValues(trace) {
 
 /** @type {Check} With only transient statuses and enough attempts, each function runs once and nothing is suspended. */
 function* noReruns({ requests, runs, status, error }, scenario) {
-  const hasOtherFailure = requests.some(it => it.status === 401 || (it.status === 402 && scenario.refusal === "thrown"));
+  // The duplicate of a keyed step repeats what was refused.
+  const isRefusalFinal = scenario.refusal === "caught" && scenario.layout !== "keyed";
+  const hasOtherFailure = requests.some(it => it.status === 401 || (it.status === 402 && !isRefusalFinal));
   if (!needsOnlyResends(scenario) || hasOtherFailure) return;
   if (status === "suspended") yield `transient statuses suspended the run with ${error.code}`;
   for (const [name, count] of Object.entries(runs)) {
