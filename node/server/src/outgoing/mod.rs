@@ -135,7 +135,7 @@ impl OutgoingClient {
             let response = if options.is_at_most_once {
                 body::within(options, pool.send_once(message)).await
             } else {
-                body::within(options, pool.send_repeatable(message)).await
+                body::within(options, pool.send_repeatable(message, options.is_standard)).await
             }
             .map_err(failed)?;
             let next = match request.redirects_max {

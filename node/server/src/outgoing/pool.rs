@@ -132,9 +132,13 @@ where
 
     /// Like [`PooledClient::send_once`], but if a reused connection breaks before the response, repeats a request with an
     /// idempotent method once on a new connection (RFC 9112, section 9.3.1).
+    ///
+    /// A repeated write can get 404 or 412 because the first has succeeded. With `needs_proof`, the caller gets the
+    /// broken connection instead of such a status, and so knows that the write is in doubt.
     pub(super) async fn send_repeatable(
         &self,
         request: Request<B>,
+        needs_proof: bool,
     ) -> Result<Response<Incoming>, HttpError>
     where
         B: Clone,
@@ -147,7 +151,12 @@ where
             Err(error) if error.connect_info().is_some_and(Usage::is_reused) => {
                 let span = operation!("repeated after a broken connection");
                 let span = child_of(trace_of(&request).as_ref(), span);
+                let is_write = !request.method().is_safe();
                 let repeated = traced(span, self.send_with(&self.unpooled, request)).await;
+                let is_rejected = matches!(&repeated, Ok(it) if it.status().is_client_error());
+                if needs_proof && is_write && is_rejected {
+                    return Err(broken(&host, error.source().unwrap_or(&error)));
+                }
                 // Whatever happens now, the server may have received the first request.
                 repeated.map_err(|error| broken(&host, error.source().unwrap_or(&error)))
             }
