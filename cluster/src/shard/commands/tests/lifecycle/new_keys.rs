@@ -11,6 +11,8 @@ use crate::replay::Replay;
 use crate::shard::commands::tests::scripts::body;
 
 const DAY_MS: u64 = 24 * HOUR_MS;
+/// 29 February 1972.
+const LEAP_DAY_MS: u64 = 789 * DAY_MS;
 
 const SOURCE: &str = "
 import { actor, service, sleep, spawn, start, step, workflow } from 'troupe';
@@ -20,12 +22,12 @@ export const Slow = workflow(async () => { await pay(); await sleep('200d'); });
 export const Parent = workflow(async () => { await spawn(Job); });
 export const Starter = workflow(async () => { await start(Job, 'started'); });
 export const Keyed = workflow(async () => { await pay({ key: 1, retention: '20d' }); });
-export const Unsure = workflow(async () => { await pay({ keyLifetime: 1, timeout: '1s' }); });
+export const Unsure = workflow(async () => { await step('pay', () => service('Bank', { timeout: '1s' }).pay(), { keyLifetime: 1 }); });
 export const Leap = workflow(async () => { await pay(); }, { schedule: '0 0 29 2 *' });
 export const Wallet = actor(class { async pay() { await pay(); } });";
 
 const EDITION_2: &str = "'use edition 2';
-export const Wallet = act(class { async pay() { await step('pay', () => service('Bank').pay()); } });";
+export const Wallet = act(class { async pay() { await step('pay', () => call(Bank, { type: 'pay' })); } });";
 
 type Key = [u8; 16];
 
@@ -129,7 +131,7 @@ fn backfill(bench: &mut Bench) -> Key {
     bench.one(Command::Schedule(ScheduleRequest {
         gateway,
         name: address("Leap"),
-        action: ScheduleAction::Run(vec![0]),
+        action: ScheduleAction::Run(vec![LEAP_DAY_MS]),
     }));
     answer(bench)
 }
