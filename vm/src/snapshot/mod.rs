@@ -107,7 +107,8 @@ impl Worker {
         out.into_segments()
     }
 
-    fn write(&self, program: &Program, out: &mut Output<'_>) {
+    /// Writes the optional parts that precede the version of the rest.
+    fn write_prefixes(&self, out: &mut Output<'_>) {
         if let Some(salt) = &self.core.key_salt {
             out.push(WITH_SALT);
             out.serialize(salt);
@@ -117,6 +118,10 @@ impl Worker {
             let anchors = self.tasks.as_ref().map(|tasks| &tasks.table().anchors);
             out.serialize(&(spans, anchors));
         }
+    }
+
+    fn write(&self, program: &Program, out: &mut Output<'_>) {
+        self.write_prefixes(out);
         let stored = Stored {
             program: program.hash(),
             definition: self.core.definition.0,

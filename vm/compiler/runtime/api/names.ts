@@ -44,6 +44,10 @@ export function identify(step: Step): void {
   const count = countUse(names, name);
   step.id = `${names.id}\0${name}\0${count}`;
   if (options.repeat) return;
+  if (!resendsRequests) {
+    if (count > 0 || isUsedOutside(names, name)) rejectSecondUse(step);
+    return;
+  }
   // Steps that begin together are no retry loop.
   const together = names.togetherAt === Date.now() ? names.together! : "\0";
   if (count > 0 && together.includes(`\0${name}\0`)) return;
@@ -53,6 +57,7 @@ export function identify(step: Step): void {
 }
 
 export function endUse(step: Step, mayHaveWritten: boolean): void {
+  if (!resendsRequests) return;
   step.caller.names.togetherAt = undefined;
   if (mayHaveWritten || step.name === "" || step.isUndo || step.options.key !== undefined || step.options.repeat) return;
   const counts = (holderOf(step).readOnly ??= new Map());

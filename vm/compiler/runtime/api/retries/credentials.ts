@@ -67,7 +67,11 @@ export function noteRejection(journal: Journal, request: Request): void {
 /** Returns the one of otherwise equal requests whose rejected credentials a new request has replaced, unless that is ambiguous. */
 export function findRenewed(journal: Journal, candidates: Request[], outgoing: Outgoing): Request | undefined {
   if (!journal.rejected) return undefined;
-  const login = loginOf(issuerOf(journal, outgoing));
+  const issuer = issuerOf(journal, outgoing);
+  const login = loginOf(issuer);
+  const headers = headersOf(outgoing);
+  // If a signature in another header explains the rejection, credentials that no login has issued are another user's.
+  if (!issuer && hasExpiringHeader(headers) && !/signature/i.test(lastingHeaders(headers).credentials)) return undefined;
   const firstCredentials = (request: Request): string => request.hadCredentials?.[0] ?? identityOf(request).credentials;
   const loginOfRejected = (request: Request): string | undefined => journal.rejected!.get(firstCredentials(request));
   const sameLogin = login === "" ? undefined : candidates.find(it => loginOfRejected(it) === login);

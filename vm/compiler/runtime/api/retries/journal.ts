@@ -105,7 +105,11 @@ export function retire(journal: Journal, request: Request): void {
 /** Returns whether a try that makes another write in place of this one may repeat an effect, or lose one. */
 function isExpected(request: Request): boolean {
   if (request.isRead || request.isForToken) return false;
-  return hasSucceeded(request) || isInDoubt(request) || (!request.isOptional && outcomeOf(request)?.failure === "transient");
+  if (hasSucceeded(request) || isInDoubt(request)) return true;
+  const outcome = outcomeOf(request);
+  // A request that the node has declined has no status. Its fix may change it.
+  const isPending = outcome?.failure === "transient" || outcome?.status !== undefined || request.isRenewed === true;
+  return request.state.is === "unsent" && isPending && (!request.isOptional || outcome?.status !== undefined);
 }
 
 function beginReplay({ options }: Step, journal: Journal): Replay {

@@ -3,7 +3,7 @@
 import { onAbort } from "../aborts.ts";
 import { copyOf } from "../contents.ts";
 import { advise, mark } from "../errors.ts";
-import type { Message, Outgoing } from "../records.ts";
+import type { Frame, Message, Outgoing } from "../records.ts";
 import { scheduler } from "../tasks.ts";
 import { remove, retire } from "./journal.ts";
 import type { Listener, Request, Try } from "./records.ts";
@@ -14,6 +14,10 @@ import { hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./state
  * an error find its cause. Each holds only for a turn.
  */
 export const elsewhere: { failed?: Request; cutOffAt?: number } = {};
+
+export function noteHandover(frame: Frame): void {
+  frame.handovers = (frame.handovers ?? 0) + 1;
+}
 
 /** Returns the try of a listener, unless its step has ended and left the request running. */
 export function tryOf({ current }: Listener): Try | undefined {
@@ -60,7 +64,8 @@ export function detach(listener: Listener): void {
 
 /** Returns whether a timer has won a race against the request, as in `Promise.race([post(), sleep("4s")])`. */
 export function hasLostRace({ current, promise }: Listener): boolean {
-  if (current && current.timerFiredAt === undefined) return false;
+  // After a handover, the timer may belong to another try.
+  if (current && current.timerFiredAt === undefined && !current.step.caller.frame.handovers) return false;
   return scheduler("fateOf", promise, current?.work) === "timed out";
 }
 

@@ -57,6 +57,8 @@ export interface Try {
   lastAt?: number;
   /** A failure outside it that has preceded its start, and so cannot explain its errors. */
   earlierFailure?: Request;
+  /** The `handovers` of its frame at its start. A later one may be a write that another step has started for it. */
+  handovers?: number;
   /** The requests whose definite answers the function has missed, and which it may retry by itself. */
   missed?: Request[];
   /** Those of them after whose failure it has made no other request. */

@@ -10,7 +10,7 @@ import { isRejected, mayHaveExpired } from "./credentials.ts";
 import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
 import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
 import { addRequest, isForToken, newRequest, remove, replaying } from "./journal.ts";
-import { attach, cutOff, endTry, hasLostRace, newListener } from "./listeners.ts";
+import { attach, cutOff, endTry, hasLostRace, newListener, noteHandover } from "./listeners.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
 import { awaitPosition, conflictOf, forgetExpected, quiescence, substituteOf, takeEqual } from "./replay.ts";
 import { awaitDecision, pursue } from "./resends.ts";
@@ -55,13 +55,15 @@ function withoutNew(requests: Request[]): Request[] {
 /** Returns the requests of the same kind that the script has given up waiting for, and so may be about to retry. */
 function givenUp({ frame }: Task, { current, outgoing }: Listener): Request[] {
   const isGivenUp = ({ kind, listener }: Request): boolean => kind === outgoing.kind && (!listener || hasLostRace(listener));
-  if (current) return [...(current.missed ?? []), ...(outgoing.isRead ? [] : withoutNew(current.waiting))].filter(isGivenUp);
+  const own = current ? [...(current.missed ?? []), ...(outgoing.isRead ? [] : withoutNew(current.waiting))] : [];
+  // Code that has outlived an inner step may retry a request that it began there.
+  if (current && !hasOutlivedStep()) return own.filter(isGivenUp);
   // No retry follows a day later.
   const isOver = ({ listener, state }: Request): boolean =>
     !listener && state.is !== "open" && (state.is === "unsent" || Date.now() - state.since >= KEY_LIFETIME);
   const unanswered = frame.unanswered ?? [];
   for (const over of withoutNew(unanswered).filter(isOver)) remove(unanswered, over);
-  return withoutNew(unanswered).filter(isGivenUp);
+  return [...own, ...withoutNew(unanswered)].filter(isGivenUp);
 }
 
 function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | undefined {
@@ -95,6 +97,7 @@ function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | un
   if (current?.step.options.rerun || isForToken(outgoing)) return undefined;
   const unsettled = candidates.find(it => isInDoubt(it) || hasSucceeded(it) || (current && mayHaveExpired(current, it)));
   if (unsettled && !current) return { earlier: unsettled, advice: "put the request and its retries into a step" };
+  if (unsettled && unsettled.step !== current!.step) return { earlier: unsettled, advice: QUEUE_ADVICE };
   if (unsettled?.isAborted) return { earlier: unsettled, advice: "give each write a step of its own" };
   if (unsettled) {
     // It may be the script's own retry. Once the first write has an answer, the function will show whether it wants both.
@@ -133,6 +136,7 @@ async function repeatRecorded(listener: Listener, request: Request, draws: Draws
 
 async function continueOwnRetry(listener: Listener, request: Request): Promise<void> {
   remove(listener.current?.missed, request);
+  if (listener.current) remove(request.step.caller.frame.unanswered, request);
   timeOut(request);
   attach(listener, request);
   // `fetch` expects the parts of a response after its call has returned.
@@ -180,12 +184,12 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
 /** Returns the promise of the answer. */
 export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   const current = caller.step && (caller.attempt as Try);
-  if (!current && hasOutlivedStep()) caller.frame.hasHandover = true;
+  if (!outgoing.isRead && hasOutlivedStep()) noteHandover(caller.frame);
   freezeMessage(outgoing);
   const listener = newListener(current, outgoing);
   const draws = current && takeDraws(current);
   const mayRepeat = current ? current.replay || current.missed || current.timerFiredAt !== undefined : caller.frame.unanswered?.length;
-  if (mayRepeat || replaying.size > 0 || caller.frame.hasQueuedWork) {
+  if (mayRepeat || replaying.size > 0 || caller.frame.hasQueuedWork || caller.frame.handovers) {
     if (current) current.unhandled = undefined;
     match(caller, listener, draws).catch(error => cutOff(listener, error));
   } else {

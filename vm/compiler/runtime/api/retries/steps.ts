@@ -9,6 +9,7 @@ import { rulesOf } from "../rules.ts";
 import { scheduler } from "../tasks.ts";
 import { issuerOf } from "./credentials.ts";
 import { mayHaveActed, newJournal } from "./journal.ts";
+import { noteHandover } from "./listeners.ts";
 import type { Journal, Request } from "./records.ts";
 import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
@@ -33,7 +34,10 @@ export function abandon({ journal }: Step): void {
 function checkWrite(step: Step, journal: Journal, request: Request): void {
   const isLeftOut = request.usedIn < journal.tries;
   // A request for which the script still waits continues without its step.
-  if (request.listener && !request.outgoing!.options.isOneWay) step.caller.frame.hasHandover = true;
+  if (request.listener && !request.outgoing!.options.isOneWay) {
+    noteHandover(step.caller.frame);
+    (step.caller.frame.unanswered ??= []).push(request);
+  }
   if (request.listener || request.isForToken || (isLeftOut && step.options.rerun)) return;
   if (request.state.is === "unsent" && outcomeOf(request)?.failure === "transient" && !request.isOptional) {
     scheduler("report", "ambiguous", labelOf(step), `it has completed although ${request.kind} was not performed`);

@@ -69,15 +69,13 @@ async function limitTime(current: Try, ended: Promise<Ending>, timeout: number):
 }
 
 /** Notes that a try ends before its function. If that waits for no request of its own, a shared queue may make or have made one for it. */
-function noteQueuedWork({ step, journal, number }: Try): void {
+function noteQueuedWork({ step, journal, number, handovers }: Try): void {
   const hasOwnWait =
     journal.requests.some(({ usedIn, state }) => usedIn === number && state.is !== "answered") ||
     [...(journal.steps?.values() ?? [])].some(({ state }) => state === "running" || state === "interrupted");
   if (hasOwnWait || step.options.rerun) return;
   step.caller.frame.hasQueuedWork = true;
-  if (!step.caller.frame.hasHandover) return;
-  step.doubtSince ??= Date.now();
-  elsewhere.cutOffAt = Date.now();
+  if (step.caller.frame.handovers !== handovers) step.doubtSince ??= Date.now();
 }
 
 /** Asks about each inner step that an earlier try has interrupted, and that the function has left out. */
@@ -138,9 +136,9 @@ async function awaitResume({ step, journal }: Try, request: Request | undefined,
   return undefined;
 }
 
-/** Asks before another try if the cancelled work that the function has awaited had a write in flight. */
+/** Asks before another try if the function may have caused a write that its journal lacks. */
 async function confirmRerun({ step }: Try): Promise<[unknown] | undefined> {
-  const decision = await requireDecision(step, "E0364", `may have a write in flight that another step has started for it (${QUEUE_ADVICE})`);
+  const decision = await requireDecision(step, "E0364", `has failed, and may have a write that another step has started for it (${QUEUE_ADVICE})`);
   step.doubtSince = undefined;
   await commitDecision();
   if (decision.action === "fail") throw new FinalError(decision.message);
@@ -164,12 +162,12 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
   const isResumed = current.resumes !== resumes;
   if (verdict === "bug" && !isResumed) throw mark(error, verdict, frame);
-  const isCutOff = (isCancellation(error) || step.doubtSince === Date.now()) && elsewhere.cutOffAt === Date.now();
+  const mayHaveForeignWrite = isCancellation(error) ? elsewhere.cutOffAt === Date.now() : frame.handovers !== current.handovers && !step.options.rerun;
   const request = verdict === "declined" ? current.last : (transientRequest(current) ?? current.waiting.find(isInDoubt) ?? current.waiting[0]);
   dismiss(error);
   await cancelTry(current);
   if (verdict === "refusal") throw mark(error, verdict, frame);
-  if (isCutOff) return await confirmRerun(current);
+  if (mayHaveForeignWrite) return await confirmRerun(current);
   if (verdict === "restart" || verdict === "bug") return undefined;
   // The request has counted the failure that the function has seen, but not a timeout.
   journal.failures += (request?.failures ?? 0) + (request?.failures && outcomeOf(request)?.failure ? 0 : 1);
@@ -190,6 +188,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
   for (let restarts = 0; ; ) {
     const current = beginTry(step, journal);
     if (elsewhere.failed) current.earlierFailure = elsewhere.failed;
+    if (caller.frame.handovers) current.handovers = caller.frame.handovers;
     const task: Task = { frame: caller.frame, names: { id: journal.id }, step, attempt: current, saga: caller.saga, outer: caller };
     current.scope = scheduler("beginTask", task, current.replay ? "try" : "plain", current.number);
     try {
