@@ -7,6 +7,7 @@ import subprocess
 import tempfile
 from functools import cache
 from pathlib import Path
+from typing import Any
 
 NAME = "troupe.project.json"
 
@@ -19,7 +20,7 @@ def rules(troupe: Path) -> dict[str, str]:
         return {name: value for name, value in read(Path(directory)).items() if name == "retries"}
 
 
-def read(directory: Path) -> dict:
+def read(directory: Path) -> dict[str, Any]:
     # Edition 1 is the default, so each script keeps the edition that its imports or its directive select.
     return json.loads((directory / NAME).read_text()) if (directory / NAME).exists() else {"edition": 1}
 
