@@ -4,10 +4,18 @@ import type { Step } from "../records.ts";
 import { innerData } from "../results.ts";
 import type { Log, Request } from "./records.ts";
 
+/** The replay of a recording compares this data with what an earlier release has stored, so it gains no fields. */
+const UNSTORED = ["headers", "digest", "isGuessed", "unprovenSince", "receipt"] as const;
+
 /** An open request is in doubt, because no reply reaches a later execution. After a refusal, that one needs new keys. */
 function requestData(request: Request, isRefused: boolean): Request {
   const state = request.state === "open" ? "unknown" : request.state;
-  const data: Request = { ...request, state, call: undefined, listener: undefined, receipt: undefined };
+  const data: Request = { ...request, state, call: undefined, listener: undefined };
+  for (const field of UNSTORED) delete data[field];
+  if (data.outcome?.isDecided) {
+    data.outcome = { ...data.outcome };
+    delete data.outcome.isDecided;
+  }
   return isRefused && request.outcome?.failure === "refusal" ? { ...data, state: "unsent", key: `${data.key}\0`, outcome: undefined } : data;
 }
 
