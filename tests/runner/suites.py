@@ -141,7 +141,10 @@ def partitions(context: Context) -> None:
 
 def compat(context: Context) -> None:
     """The data and the programs of all releases."""
-    context.run_alone(released_check("released data and programs", context.troupe()))
+    context.run_alone(
+        released_check("released data and programs", context.troupe()),
+        Check("migration to resent requests", ["python3", "tests/retries/migration.py", context.troupe()]),
+    )
 
 
 def compat_long(context: Context) -> None:

@@ -462,6 +462,11 @@ fn install_views<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>)
     };
     define(ctx, native, "labels", labels)?;
     let own = shared.clone();
+    let unresolved = move |ctx: Ctx<'js>, id: u32, of: Option<String>| {
+        own.with(&ctx, id, |worker| Ok(worker.unresolved(child(of).as_ref())))
+    };
+    define(ctx, native, "unresolved", unresolved)?;
+    let own = shared.clone();
     let children = move |ctx: Ctx<'js>, id: u32| {
         own.with(&ctx, id, |worker| {
             let children = worker.children();

@@ -157,3 +157,10 @@ export const Account = actor(class {
 const mailAll = (count, options) => Promise.all(range(count).map(number => post("mails", { number }, options)));
 
 export const Fan = workflow(({ isInStep, count }) => (isInStep ? step("mail", () => sleep("1s").then(() => mailAll(count))) : mailAll(count)));
+
+export const Vouchers = workflow(amounts => {
+  let issued = 0;
+  return step("issue", async () => {
+    for (; issued < amounts.length; issued++) await post("vouchers", { cents: amounts[issued] }, soon());
+  });
+});

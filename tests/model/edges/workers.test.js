@@ -6,7 +6,7 @@ import { Extract as Fixed } from "./extract-fixed.js";
 import { Extract } from "./extract.js";
 import {
   Account, Batch, Deadline, Escalation, Fallback, Fan, Hedged, Instalments, Mirrors, Neighbours, NodeUpload, Numbered, Order, Parent,
-  Persistent, Racing, Refreshing, Seat, ServiceOrder, SharedToken, Single, SlowRead, Stream, Unconfigured, Upload, Watchdog,
+  Persistent, Racing, Refreshing, Seat, ServiceOrder, SharedToken, Single, SlowRead, Stream, Unconfigured, Upload, Vouchers, Watchdog,
 } from "./workers.js";
 
 const OK = { status: 200, body: "{}" };
@@ -82,6 +82,11 @@ describe("no work is lost", () => {
     await worker.advance("1h");
     // Outside steps, no second try can show whether the script wants both.
     expect([worker.error?.code, effects(requests, "charges")]).toEqual(isInStep ? [undefined, 2] : ["E0364", 1]);
+  });
+
+  test("without a report if a rerun skips one of several equal writes", async () => {
+    const { worker } = await run(Vouchers, [5, 5, 5], [200, SILENT]);
+    expect(worker.unresolved).toEqual([expect.stringContaining("equal writes")]);
   });
 
   test("if a `catch` has reversed a recorded write", async () => {

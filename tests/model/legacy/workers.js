@@ -15,3 +15,18 @@ export const Ledger = actor(class {
     await post("entries", { cents: rate.cents });
   }
 });
+
+export const Changing = workflow(part => {
+  let tries = 0;
+  return step("send", () => {
+    const changed = String(++tries);
+    const padding = ".".repeat(9000);
+    const bodies = { time: { at: Date.now() }, middle: { text: padding + changed + padding } };
+    const options = { account: { headers: { account: changed } }, token: bearer(changed), attempt: { headers: { "x-attempt": changed } } };
+    return post("mails", bodies[part], options[part]);
+  });
+});
+
+export const Skipping = workflow(async () => {
+  await Promise.allSettled(["ann", "bob"].map(async guest => step("invite", () => post("mails", { guest }))));
+});

@@ -2,7 +2,7 @@
 
 import { serve } from "../mocks.js";
 import { endOf, run } from "../runs.js";
-import { Ledger, Login, Remove, Stars } from "./workers.js";
+import { Changing, Ledger, Login, Remove, Skipping, Stars } from "./workers.js";
 
 test("an expired token is replaced although its issuer honours keys", async () => {
   const worker = new Login();
@@ -31,4 +31,21 @@ test("a bug after a read suspends a method that has no caller", async () => {
   await serve(ledger, () => 200);
   await ledger.processMessage({ type: "book", args: [] });
   expect([ledger.status, ledger.deadLetters.length]).toEqual(["suspended", 0]);
+});
+
+test.each([
+  ["time", ["other contents"]],
+  ["middle", ["other contents"]],
+  ["account", ["other headers"]],
+  ["token", ["other credentials"]],
+  ["attempt", []],
+  ["nothing", []],
+])("a retry is reported only if it is a guess (changed: %s)", async (part, reports) => {
+  const { worker } = await run(Changing, part, [504]);
+  expect([endOf(worker), worker.unresolved]).toEqual(["completed", reports.map(text => expect.stringContaining(text))]);
+});
+
+test("a step that a caught error has skipped is reported", async () => {
+  const { worker } = await run(Skipping, undefined, []);
+  expect([endOf(worker), worker.unresolved]).toEqual(["completed", [expect.stringContaining("it was skipped")]]);
 });

@@ -73,6 +73,14 @@ impl TestWorker {
         }
     }
 
+    /// Describes the side effects that the worker or a child has reported as unresolved.
+    pub fn unresolved(&self, child: Option<&Address>) -> Vec<String> {
+        let running = self.running.as_ref();
+        let run = running.and_then(|running| running.worker(child.unwrap_or(&running.root)));
+        let entries = run.iter().flat_map(vm::Worker::unresolved);
+        entries.map(|entry| entry.to_string()).collect()
+    }
+
     /// Returns the worker's status. A failed worker that will restart after a backoff counts as `Waiting`.
     pub fn status(&self) -> Status {
         self.summary().status

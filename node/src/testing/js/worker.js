@@ -162,6 +162,10 @@ export class WorkerUnderTest {
     return native.labels(this.#id, undefined);
   }
 
+  get unresolved() {
+    return native.unresolved(this.#id, undefined);
+  }
+
   get status() {
     return native.status(this.#id, undefined);
   }
@@ -270,6 +274,10 @@ class Child {
 
   get labels() {
     return native.labels(this.#id, this.address);
+  }
+
+  get unresolved() {
+    return native.unresolved(this.#id, this.address);
   }
 
   get status() {

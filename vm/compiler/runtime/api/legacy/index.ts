@@ -4,6 +4,7 @@
 // Stored runs wait in the async functions of this directory and hold its closures. A migration finds them by the name of their
 // file, without `legacy/`, so they must keep their names, files and waits.
 
+import { withText } from "../contents.ts";
 import { available } from "../rules.ts";
 import { requestAlone } from "./calls.ts";
 import { forEachRequest, mayHaveActed, reportUnknown } from "./log.ts";
@@ -17,7 +18,7 @@ available.legacy = {
   innerStep,
   mayHaveActed,
   request(caller, outgoing) {
-    return caller.step ? request(caller.step, outgoing) : requestAlone(caller, outgoing);
+    return caller.step ? request(caller.step, withText(outgoing)) : requestAlone(caller, withText(outgoing));
   },
   isLibraryKey({ step, frame }, key) {
     const steps = step ? [step] : (frame.aborted ?? []);

@@ -130,7 +130,9 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
 }
 
 function complete(step: Step, log: Log, value: unknown): void {
-  let [writes, refused, hasRepeated] = [0, 0, false];
+  let writes = 0;
+  let refused = 0;
+  let hasRepeated = false;
   for (const request of log.requests) {
     hasRepeated ||= request.usedIn === log.tries;
     if (request.isRead) continue;

@@ -52,7 +52,7 @@ export function issuerOf({ requests }: Journal, outgoing: Outgoing | undefined):
 
 /** Names the user for whom a request has fetched a token. A grant can hold a new assertion or refresh token each time. */
 function loginOf(issuer: Request | undefined): string {
-  if (!issuer || (issuer.isForToken && !issuer.text.includes("client_credentials"))) return "";
+  if (!issuer || (issuer.isForToken && !(issuer.outgoing?.text ?? issuer.text!).includes("client_credentials"))) return "";
   return identityOf(issuer).contents + identityOf(issuer).credentials;
 }
 

@@ -1,6 +1,6 @@
 // Compares requests exactly, and describes them to operators. A step with one request and no failure computes no digest.
 
-import { QUOTE_MAX, digestOf, fullText, hasExpiringHeader, headersOf, lastingHeaders, quoteRequest } from "../contents.ts";
+import { QUOTE_MAX, digestOf, fullText, hasExpiringHeader, headersOf, lastingHeaders, quoteRequest, withText } from "../contents.ts";
 import { messageOf } from "../errors.ts";
 import type { Outgoing } from "../records.ts";
 import { scheduler } from "../tasks.ts";
@@ -38,8 +38,17 @@ export function reidentify(request: Request, identity: Identity): void {
 export function compact(request: Request): void {
   if (request.state.is !== "answered" || request.listener) return;
   identityOf(request);
+  request.text = excerptOf(request);
   request.outgoing = undefined;
-  request.text = request.text.slice(0, QUOTE_MAX + 3);
+}
+
+/** Returns the start of a request's text. */
+export function excerptOf({ text, outgoing }: Request): string {
+  return text ?? withText(outgoing!).text.slice(0, QUOTE_MAX + 3);
+}
+
+export function quote(request: Request): string {
+  return quoteRequest({ type: request.type, kind: request.kind, text: excerptOf(request) });
 }
 
 /** Describes a request, so that an operator can look it up at its receiver. */
@@ -49,7 +58,7 @@ export function describeRequest(request: Request): string {
   if (type !== "worker" && sends > 0) facts.push(`key ${firstKey ?? scheduler("keyText", key)}`);
   if (state.is === "unknown") facts.push(`first sent at ${new Date(state.since).toISOString()}`);
   if (state.is === "unsent") facts.push("not performed");
-  return facts.length > 0 ? `${quoteRequest(request)} (${facts.join(", ")})` : quoteRequest(request);
+  return facts.length > 0 ? `${quote(request)} (${facts.join(", ")})` : quote(request);
 }
 
 export function describeFailure(request: Request): string {

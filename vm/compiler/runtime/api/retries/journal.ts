@@ -24,8 +24,8 @@ export function newJournal({ id, generation }: Step): Journal {
 }
 
 export function newRequest(step: Step, key: string, outgoing: Outgoing): Request {
-  const { type, kind, isRead, text, libraryKey } = outgoing;
-  return { step, type, kind, isRead, text, libraryKey, outgoing, key, position: 0, state: NEW, sends: 0, failures: 0, usedIn: 0 };
+  const { type, kind, isRead, libraryKey } = outgoing;
+  return { step, type, kind, isRead, libraryKey, outgoing, key, position: 0, state: NEW, sends: 0, failures: 0, usedIn: 0 };
 }
 
 export function isForToken({ type, text }: Outgoing): boolean {

@@ -28,6 +28,8 @@ export interface Journal {
   isRenewed?: boolean;
   /** The choices of fresh values that remain if the current one changes a write. */
   renewals?: Freshness[];
+  /** Whether a match between equal writes has been reported. */
+  hasEqualWrites?: boolean;
 }
 
 /** One run of a step's function. `vm/src/tasks/turn/tries.rs` uses `held`, `heldUntil`, `timerFiredAt` and `drawsLeft`. */
@@ -132,7 +134,7 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   outgoing?: Outgoing;
   identity?: Identity;
   hadCredentials?: string[];
-  text: string;
+  text?: string;
   /** The value of the idempotency header with which it was first sent. */
   firstKey?: unknown;
   sends: number;

@@ -1,7 +1,8 @@
 // Matches the requests of a try with those of earlier tries, and hands out recorded answers in their original order.
 
+import { labelOf } from "../operator.ts";
 import type { Outgoing } from "../records.ts";
-import { sleepUntil } from "../tasks.ts";
+import { scheduler, sleepUntil } from "../tasks.ts";
 import { findRenewed } from "./credentials.ts";
 import { identify, identityOf, reidentify } from "./identity.ts";
 import { remove, replaying } from "./journal.ts";
@@ -39,6 +40,13 @@ export function forgetExpected(current: Try, request: Request): void {
   if (current.replay!.expected.size === 0) replaying.delete(current);
 }
 
+/** A function that skips the first of two equal writes looks like one that repeats it, and would make one too few. */
+function reportEqualWrites({ step, journal }: Try, { kind, isForToken, isIssuer }: Request): void {
+  if (journal.hasEqualWrites || isForToken || isIssuer) return;
+  journal.hasEqualWrites = true;
+  scheduler("report", "ambiguous", labelOf(step), `it has run again, and matched equal writes to ${kind} by position; give each a step of its own`);
+}
+
 /** Returns the request of an earlier try that equals a new one, and marks it as repeated. */
 export function takeEqual(current: Try, replay: Replay, outgoing: Outgoing): Request | undefined {
   const identity = identify(outgoing);
@@ -50,6 +58,7 @@ export function takeEqual(current: Try, replay: Replay, outgoing: Outgoing): Req
   reidentify(found, identity);
   found.usedIn = current.number;
   if (found.isRead) return found;
+  if (hasSucceeded(found) && candidates!.some(it => it.position > found.answeredAt! && isEqual(it))) reportEqualWrites(current, found);
   forgetExpected(current, found);
   replay.reached.set(found.kind, Math.max(found.position, replay.reached.get(found.kind) ?? 0));
   return found;

@@ -1,6 +1,6 @@
 // Decides whether a request of the script is new, repeats an equal one, or must not be sent.
 
-import { copyOf, digestOf, quoteRequest, textOf } from "../contents.ts";
+import { copyOf, digestOf, textOf, withText } from "../contents.ts";
 import { labelOf, requireDecision } from "../operator.ts";
 import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
@@ -8,7 +8,7 @@ import { hasOutlivedStep, nextRequestId, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
 import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
-import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
+import { describeFailure, describeRequest, identify, identityOf, quote } from "./identity.ts";
 import { addRequest, isForToken, newRequest, remove, replaying } from "./journal.ts";
 import { attach, cutOff, endTry, hasLostRace, newListener, noteHandover } from "./listeners.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
@@ -37,7 +37,7 @@ function freezeMessage(outgoing: Outgoing): void {
 
 function addAlone(caller: Task, listener: Listener): Request {
   const { outgoing, promise } = listener;
-  const id = nextRequestId(caller.names, `${outgoing.kind}\0${digestOf(outgoing.text)}`);
+  const id = nextRequestId(caller.names, `${outgoing.kind}\0${digestOf(withText(outgoing).text)}`);
   const step = { name: "", id, generation: 0, options: NO_OPTIONS, caller, state: "running", promise } as Step;
   // The key is that of the first request of a step.
   const slot = outgoing.isRead ? 0 : `${outgoing.kind}\0${0}`;
@@ -74,7 +74,7 @@ function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | 
 
 /** Suspends the run before a write is sent. The decision is about the new write, which replaces the earlier one. */
 async function askAboutConflict(listener: Listener, request: Request, { earlier, advice }: Conflict): Promise<void> {
-  const problem = `is about to send ${quoteRequest(request)}, which may repeat the earlier ${describeRequest(earlier)} (${advice})`;
+  const problem = `is about to send ${quote(request)}, which may repeat the earlier ${describeRequest(earlier)} (${advice})`;
   await awaitDecision(listener, request, requireDecision(request.step, "E0364", problem), Date.now());
   if (earlier.state.is === "unsent") scheduler("report", "ambiguous", labelOf(earlier.step), `${earlier.kind} was replaced before it was performed`);
   resolveReport(earlier);
@@ -175,7 +175,7 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
     await askAboutConflict(listener, request, conflict);
     current?.journal.requests.push(request);
   } else if (mayBeStray && hasOutlivedStep()) {
-    const problem = `is about to send ${quoteRequest(request)}, perhaps for a step that has given up (${QUEUE_ADVICE})`;
+    const problem = `is about to send ${quote(request)}, perhaps for a step that has given up (${QUEUE_ADVICE})`;
     await awaitDecision(listener, request, requireDecision(request.step, "E0364", problem), Date.now());
   }
   await pursue(listener, request);

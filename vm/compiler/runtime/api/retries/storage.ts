@@ -1,10 +1,9 @@
 // Converts the journal of a keyed step to the data that the shard stores, and back.
 
-import { QUOTE_MAX } from "../contents.ts";
 import type { Step } from "../records.ts";
 import { innerData } from "../results.ts";
 import type { Progress } from "../rules.ts";
-import { identityOf } from "./identity.ts";
+import { excerptOf, identityOf } from "./identity.ts";
 import type { Journal, Request } from "./records.ts";
 import { reopen, storedState } from "./states.ts";
 
@@ -16,8 +15,7 @@ export interface StoredJournal extends Journal {
 
 function requestData(request: Request): Request {
   const { step, outgoing: _outgoing, listener: _listener, ...fields } = request;
-  const text = request.text.slice(0, QUOTE_MAX + 3);
-  const data = { ...fields, text, identity: identityOf(request), state: storedState(request) } as Request;
+  const data = { ...fields, text: excerptOf(request), identity: identityOf(request), state: storedState(request) } as Request;
   // A duplicate repeats what was refused.
   if (step.state === "refused" && data.state.is === "answered" && data.state.outcome.failure) {
     reopen(data);
