@@ -1,19 +1,21 @@
 // The clock of a try. It stands still during failed attempts and backoffs, so that each attempt gets the whole of a timeout.
 
-import { existingTask } from "../tasks.ts";
-import type { Try } from "./records.ts";
+import { existingTask, outlivedTry } from "../tasks.ts";
+import type { Listener, Try } from "./records.ts";
 
-/** Returns the try in which the running code is, unless its step has ended or follows other rules. */
-export function currentTry(): Try | undefined {
-  const task = existingTask();
-  return task?.step?.journal ? (task.attempt as Try) : undefined;
+/** Returns the try in which the running code is, unless its step follows other rules. */
+function currentTry(): Try | undefined {
+  const current = (outlivedTry() ?? existingTask()?.attempt) as Try | undefined;
+  return current?.journal && current;
 }
 
-/** Excludes a period from the try's timers. */
-export function hold(current: Try | undefined, since: number, until: number): void {
-  if (!current || until <= current.heldUntil) return;
-  current.held += until - Math.max(since, current.heldUntil);
-  current.heldUntil = until;
+/** Excludes a period from the timers of the code that waits for a request. */
+export function hold(listener: Listener, since: number, until: number): void {
+  for (const current of [listener.current, listener.outlived]) {
+    if (!current || until <= current.heldUntil) continue;
+    current.held += until - Math.max(since, current.heldUntil);
+    current.heldUntil = until;
+  }
 }
 
 /** Lets the clock run again if the last backoff has ended early. */

@@ -16,9 +16,6 @@ const BYTES_PER_READ = 256;
 /** The grants of OAuth 2.0 that a client can repeat (RFC 6749 and RFC 7523). */
 const TOKEN_GRANT = /([\n?&]grant_type=|\n\{[^{]*"grant_type":")(client_credentials|refresh_token|urn[\w%:-]*jwt-bearer)/;
 
-/** The tries that have yet to repeat a write. */
-export const replaying = new Set<Try>();
-
 export function newJournal({ id, generation }: Step): Journal {
   return { id: `${id}\0${generation}`, startedAt: Date.now(), tries: 0, failures: 0, requests: [], events: 0, lastWrite: 0, reads: 0, readBytes: 0 };
 }
@@ -112,9 +109,20 @@ function isExpected(request: Request): boolean {
   return request.state.is === "unsent" && isPending && (!request.isOptional || outcome?.status !== undefined);
 }
 
+/** A write that was withdrawn before it left proves no intent, so a later try must check it like a new one. */
+function forgetWithdrawn(journal: Journal): void {
+  for (const request of journal.requests.filter(it => it.isWithdrawn && it.state.is === "unsent").reverse()) {
+    remove(journal.requests, request);
+    // It then gets the same key as in a restored cluster, where the try may not fail.
+    const last = (journal.counts?.get(request.kind) ?? 0) - 1;
+    if (request.key === `${journal.id}\0${request.kind}\0${last}`) journal.counts!.set(request.kind, last);
+  }
+}
+
 function beginReplay({ options }: Step, journal: Journal): Replay {
   journal.requests = journal.requests.filter(it => !it.isRead || (!options.rerun && it.position < journal.lastWrite));
   journal.readBytes = 0;
+  forgetWithdrawn(journal);
   const earlier = new Map<string, Request[]>();
   for (const request of journal.requests) {
     if (options.rerun && !outcomeOf(request)?.isDecided) reopen(request);
@@ -142,9 +150,7 @@ function beginReplay({ options }: Step, journal: Journal): Replay {
 export function beginTry(step: Step, journal: Journal): Try {
   const drawsLeft = step.options.rerun ? 0 : DRAWS_MAX;
   const current: Try = { step, journal, number: ++journal.tries, resumes, isAbandoned: false, held: 0, heldUntil: 0, drawsLeft, waiting: [] };
-  if (current.number === 1) return current;
-  current.replay = beginReplay(step, journal);
-  if (current.replay.expected.size > 0) replaying.add(current);
+  if (current.number > 1) current.replay = beginReplay(step, journal);
   return current;
 }
 

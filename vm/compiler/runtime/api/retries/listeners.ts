@@ -3,21 +3,14 @@
 import { onAbort } from "../aborts.ts";
 import { copyOf } from "../contents.ts";
 import { advise, mark } from "../errors.ts";
-import type { Frame, Message, Outgoing } from "../records.ts";
-import { scheduler } from "../tasks.ts";
+import type { Message, Outgoing } from "../records.ts";
+import { outlivedTry, quiescence, scheduler } from "../tasks.ts";
 import { remove, retire } from "./journal.ts";
 import type { Listener, Request, Try } from "./records.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 
-/**
- * A queue that several steps share starts one step's request from the code of another. These facts let the step that then gets
- * an error find its cause. Each holds only for a turn.
- */
-export const elsewhere: { failed?: Request; cutOffAt?: number } = {};
-
-export function noteHandover(frame: Frame): void {
-  frame.handovers = (frame.handovers ?? 0) + 1;
-}
+/** The requests whose failure or cancellation in this turn may explain the error of another step, which has awaited them. */
+export const elsewhere: { failed?: Request; cutOff?: Request } = {};
 
 /** Returns the try of a listener, unless its step has ended and left the request running. */
 export function tryOf({ current }: Listener): Try | undefined {
@@ -34,6 +27,9 @@ export function newListener(current: Try | undefined, outgoing: Outgoing): Liste
   const listener = Promise.withResolvers() as Listener;
   listener.current = current;
   listener.outgoing = outgoing;
+  // The try of a step with other rules has no journal.
+  const outlived = outlivedTry() as Try | undefined;
+  if (outlived?.journal) listener.outlived = outlived;
   if (outgoing.type === "http") onAbort(listener.promise, reason => abort(listener, reason));
   return listener;
 }
@@ -49,6 +45,7 @@ export function attach(listener: Listener, request: Request): void {
   request.listener = listener;
   request.outgoing = listener.outgoing;
   request.isAborted &&= false;
+  request.isWithdrawn &&= false;
   listener.current?.waiting.push(request);
 }
 
@@ -63,9 +60,8 @@ export function detach(listener: Listener): void {
 }
 
 /** Returns whether a timer has won a race against the request, as in `Promise.race([post(), sleep("4s")])`. */
-export function hasLostRace({ current, promise }: Listener): boolean {
-  // After a handover, the timer may belong to another try.
-  if (current && current.timerFiredAt === undefined && !current.step.caller.frame.handovers) return false;
+export function hasLostRace({ current, outlived, promise }: Listener): boolean {
+  if (current && (outlived ?? current).timerFiredAt === undefined) return false;
   return scheduler("fateOf", promise, current?.work) === "timed out";
 }
 
@@ -75,11 +71,11 @@ function noteEnd(current: Try, request: Request): void {
   current.lastAt = Date.now();
 }
 
-function noteFailureOutside(request: Request): void {
-  elsewhere.failed = request;
+function noteElsewhere(event: keyof typeof elsewhere, request: Request): void {
+  elsewhere[event] = request;
   // Keeping the record would also keep its functions, and could block a migration.
-  const forget = (): void => void (elsewhere.failed = undefined);
-  runtime.api.until(() => true).then(forget, forget);
+  const forget = (): void => void (elsewhere[event] = undefined);
+  runtime.runIn(undefined as never, quiescence).then(forget, forget);
 }
 
 /** Records that the script has got no definite answer, so that its own retry continues this request. */
@@ -89,7 +85,7 @@ export function miss(listener: Listener, request: Request): void {
     const unanswered = (request.step.caller.frame.unanswered ??= []);
     if (!request.isRead && !unanswered.includes(request)) unanswered.push(request);
     reportDoubt(request);
-    return noteFailureOutside(request);
+    return noteElsewhere("failed", request);
   }
   noteEnd(current, request);
   (current.missed ??= []).push(request);
@@ -107,7 +103,7 @@ export function deliver(listener: Listener, request: Request): void {
   else if (current && isUnseen) (current.missed ??= []).push(request);
   else if (current) noteEnd(current, request);
   else if (!isUnseen) remove(frame.unanswered, request);
-  if (failure && !current) noteFailureOutside(request);
+  if (failure && !current) noteElsewhere("failed", request);
   if (failure === "bug") frame.hasRequests = true;
   // The script may change its copy, and a later try must see what the receiver has said.
   if (isThrown) listener.reject(failure ? mark(value, failure, frame) : value);
@@ -139,8 +135,8 @@ export function cutOff(listener: Listener, error: unknown): void {
   if (!request) return;
   const { state } = request;
   const isNew = state.is === "open" && request.type !== "worker" && request.sends === 1 && state.startedAt === Date.now();
-  if (isNew) request.isOptional = true;
-  else if (isInDoubt(request)) elsewhere.cutOffAt = Date.now();
+  if (isNew) request.isOptional = request.isWithdrawn = true;
+  else if (isInDoubt(request)) noteElsewhere("cutOff", request);
   if (isNew || (state.is === "open" && (state.parts || request.isRead))) recall(request);
   // `race` cancels the branches that a timer has beaten.
   if (current ? current.timerFiredAt === Date.now() && !current.isAbandoned : scheduler("isTimerTurn")) return miss(listener, request);

@@ -59,8 +59,6 @@ export interface Try {
   lastAt?: number;
   /** A failure outside it that has preceded its start, and so cannot explain its errors. */
   earlierFailure?: Request;
-  /** The `handovers` of its frame at its start. A later one may be a write that another step has started for it. */
-  handovers?: number;
   /** The requests whose definite answers the function has missed, and which it may retry by itself. */
   missed?: Request[];
   /** Those of them after whose failure it has made no other request. */
@@ -148,6 +146,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   answeredAt?: number;
   /** Whether a later try may leave it out, because it has followed a failure, or the script or an operator has given it up. */
   isOptional?: boolean;
+  /** Whether its try has ended just after it began. */
+  isWithdrawn?: boolean;
   /** Whether the script has aborted it for another reason than a timeout of its step. */
   isAborted?: boolean;
   /** Whether its answer has arrived after it had lost a race. The script may still have awaited it later. */
@@ -167,6 +167,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
 export interface Listener extends PromiseWithResolvers<unknown> {
   /** Not set outside steps. */
   current: Try | undefined;
+  /** The try that has started this code, if its step has ended. The timers of this code still follow its clock. */
+  outlived?: Try;
   outgoing: Outgoing;
   request?: Request;
   isDetached?: boolean;

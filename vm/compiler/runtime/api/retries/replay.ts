@@ -2,20 +2,15 @@
 
 import { labelOf } from "../operator.ts";
 import type { Outgoing } from "../records.ts";
-import { scheduler, sleepUntil } from "../tasks.ts";
+import { quiescence, scheduler, sleepUntil } from "../tasks.ts";
 import { findRenewed } from "./credentials.ts";
 import { identify, identityOf, reidentify } from "./identity.ts";
-import { remove, replaying } from "./journal.ts";
+import { remove } from "./journal.ts";
 import type { Replay, Request, Try } from "./records.ts";
 import { hasSucceeded, isInDoubt } from "./states.ts";
 
 /** The function needed a turn for each answer, so it cannot take many within the budget of one. */
 const ANSWERS_PER_TURN = 16;
-
-/** Resolves when all other code waits. */
-export function quiescence(): Promise<unknown> {
-  return runtime.api.until(() => true);
-}
 
 async function drain(replay: Replay): Promise<void> {
   while (replay.queue.length > 0) {
@@ -33,11 +28,6 @@ export function awaitPosition(current: Try, position: number): Promise<void> {
   // Only the cancellation of the try rejects it.
   if (replay.queue.length === 1) runtime.runIn(current.scope!, () => drain(replay)).catch(() => {});
   return promise;
-}
-
-export function forgetExpected(current: Try, request: Request): void {
-  current.replay!.expected.delete(request);
-  if (current.replay!.expected.size === 0) replaying.delete(current);
 }
 
 /** A function that skips the first of two equal writes looks like one that repeats it, and would make one too few. */
@@ -59,7 +49,7 @@ export function takeEqual(current: Try, replay: Replay, outgoing: Outgoing): Req
   found.usedIn = current.number;
   if (found.isRead) return found;
   if (hasSucceeded(found) && candidates!.some(it => it.position > found.answeredAt! && isEqual(it))) reportEqualWrites(current, found);
-  forgetExpected(current, found);
+  replay.expected.delete(found);
   replay.reached.set(found.kind, Math.max(found.position, replay.reached.get(found.kind) ?? 0));
   return found;
 }

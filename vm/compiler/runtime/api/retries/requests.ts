@@ -4,20 +4,20 @@ import { copyOf, digestOf, textOf, withText } from "../contents.ts";
 import { labelOf, requireDecision } from "../operator.ts";
 import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
-import { hasOutlivedStep, nextRequestId, scheduler } from "../tasks.ts";
+import { nextRequestId, quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
 import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
 import { describeFailure, describeRequest, identify, identityOf, quote } from "./identity.ts";
-import { addRequest, isForToken, newRequest, remove, replaying } from "./journal.ts";
-import { attach, cutOff, endTry, hasLostRace, newListener, noteHandover } from "./listeners.ts";
+import { addRequest, isForToken, newRequest, remove } from "./journal.ts";
+import { attach, cutOff, endTry, hasLostRace, newListener } from "./listeners.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
-import { awaitPosition, conflictOf, forgetExpected, quiescence, substituteOf, takeEqual } from "./replay.ts";
+import { awaitPosition, conflictOf, substituteOf, takeEqual } from "./replay.ts";
 import { awaitDecision, pursue } from "./resends.ts";
+import { QUEUE_ADVICE, needsCheck, riskOf, watchWrite } from "./sharing.ts";
 import { hasSucceeded, isInDoubt, keepFailure, reportDoubt, resolveReport } from "./states.ts";
 
 export const CHANGED_ADVICE = "compute changing values before the step, or give each write a step of its own";
-export const QUEUE_ADVICE = "if steps share a queue, write `queue.add(() => step(…))`";
 const OTHER_VALUES = "the function runs again with other times and random values";
 
 /** A write that a new one may repeat although it differs. */
@@ -53,11 +53,11 @@ function withoutNew(requests: Request[]): Request[] {
 }
 
 /** Returns the requests of the same kind that the script has given up waiting for, and so may be about to retry. */
-function givenUp({ frame }: Task, { current, outgoing }: Listener): Request[] {
+function givenUp({ frame }: Task, { current, outlived, outgoing }: Listener): Request[] {
   const isGivenUp = ({ kind, listener }: Request): boolean => kind === outgoing.kind && (!listener || hasLostRace(listener));
   const own = current ? [...(current.missed ?? []), ...(outgoing.isRead ? [] : withoutNew(current.waiting))] : [];
   // Code that has outlived an inner step may retry a request that it began there.
-  if (current && !hasOutlivedStep()) return own.filter(isGivenUp);
+  if (current && !outlived) return own.filter(isGivenUp);
   // No retry follows a day later.
   const isOver = ({ listener, state }: Request): boolean =>
     !listener && state.is !== "open" && (state.is === "unsent" || Date.now() - state.since >= KEY_LIFETIME);
@@ -72,23 +72,18 @@ function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | 
   return candidates.find(it => !it.isUnseen && identityOf(it).contents === contents && identityOf(it).credentials === credentials);
 }
 
-/** Suspends the run before a write is sent. The decision is about the new write, which replaces the earlier one. */
+function askBeforeSending(listener: Listener, request: Request, reason: string): Promise<void> {
+  return awaitDecision(listener, request, requireDecision(request.step, "E0364", `is about to send ${quote(request)}, ${reason}`), Date.now());
+}
+
+/** The decision is about the new write, which replaces the earlier one. */
 async function askAboutConflict(listener: Listener, request: Request, { earlier, advice }: Conflict): Promise<void> {
-  const problem = `is about to send ${quote(request)}, which may repeat the earlier ${describeRequest(earlier)} (${advice})`;
-  await awaitDecision(listener, request, requireDecision(request.step, "E0364", problem), Date.now());
+  await askBeforeSending(listener, request, `which may repeat the earlier ${describeRequest(earlier)} (${advice})`);
   if (earlier.state.is === "unsent") scheduler("report", "ambiguous", labelOf(earlier.step), `${earlier.kind} was replaced before it was performed`);
   resolveReport(earlier);
   earlier.isOptional = earlier.isReported = true;
   remove(earlier.step.caller.frame.unanswered, earlier);
-  for (const other of replaying) forgetExpected(other, earlier);
-}
-
-/** Returns a write that another step is about to repeat, if this one may be that repetition, started by a shared queue. */
-function conflictElsewhere({ current, promise }: Listener): Conflict | undefined {
-  const isOuter = (other: Try, step: Step | undefined): boolean => step !== undefined && (step === other.step || isOuter(other, step.caller.step));
-  const others = [...replaying].filter(other => !isOuter(other, current?.step));
-  const earlier = others.flatMap(other => [...other.replay!.expected]).find(it => !it.isOptional && !hasSucceeded(it));
-  return earlier && scheduler("fateOf", promise, current?.work) !== "awaited" ? { earlier, advice: QUEUE_ADVICE } : undefined;
+  listener.current?.replay?.expected.delete(earlier);
 }
 
 /** Checks a write that equals no earlier one. It may end the try instead of returning a conflict. */
@@ -111,7 +106,7 @@ function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | un
     if (replan(current, current.replay, earlier !== undefined)) endTry(current, "restart", OTHER_VALUES);
     if (earlier) return { earlier, advice: CHANGED_ADVICE };
   }
-  return outgoing.options.isOneWay ? undefined : conflictElsewhere(listener);
+  return undefined;
 }
 
 async function repeatRecorded(listener: Listener, request: Request, draws: Draws | undefined): Promise<void> {
@@ -160,41 +155,39 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
   if (recorded) return await repeatRecorded(listener, recorded, draws);
   // Concurrent code may yet repeat the expected writes.
   const canWait = !outgoing.isRead && !outgoing.options.isOneWay;
-  const mayBeStray = canWait && caller.frame.hasQueuedWork;
-  if (mayBeStray || (canWait && replaying.size > 0)) await (current?.replay ? awaitPosition(current, Infinity) : quiescence());
+  if (canWait && needsCheck(listener)) await (current?.replay ? awaitPosition(current, Infinity) : quiescence());
   if (listener.isDetached) return;
   const conflict = outgoing.isRead ? undefined : checkNewWrite(listener, candidates);
   // The cancellation of the try ends this wait.
   if (current?.isAbandoned) return void (await listener.promise);
+  const risk = canWait && !current?.step.options.rerun && !isForToken(outgoing) && riskOf(listener);
   const request = current ? addRequest(current, outgoing, draws) : addAlone(caller, listener);
   attach(listener, request);
-  if (conflict) {
+  if (conflict || risk) {
     // A cancellation must not let a later try send it without a decision.
     remove(current?.journal.requests, request);
-    reportDoubt(conflict.earlier);
-    await askAboutConflict(listener, request, conflict);
+    if (conflict) reportDoubt(conflict.earlier);
+    await (conflict ? askAboutConflict(listener, request, conflict) : askBeforeSending(listener, request, `${risk} (${QUEUE_ADVICE})`));
     current?.journal.requests.push(request);
-  } else if (mayBeStray && hasOutlivedStep()) {
-    const problem = `is about to send ${quote(request)}, perhaps for a step that has given up (${QUEUE_ADVICE})`;
-    await awaitDecision(listener, request, requireDecision(request.step, "E0364", problem), Date.now());
   }
+  if (canWait) watchWrite(listener);
   await pursue(listener, request);
 }
 
 /** Returns the promise of the answer. */
 export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   const current = caller.step && (caller.attempt as Try);
-  if (!outgoing.isRead && hasOutlivedStep()) noteHandover(caller.frame);
   freezeMessage(outgoing);
   const listener = newListener(current, outgoing);
   const draws = current && takeDraws(current);
   const mayRepeat = current ? current.replay || current.missed || current.timerFiredAt !== undefined : caller.frame.unanswered?.length;
-  if (mayRepeat || replaying.size > 0 || caller.frame.hasQueuedWork || caller.frame.handovers) {
+  if (mayRepeat || listener.outlived || needsCheck(listener)) {
     if (current) current.unhandled = undefined;
     match(caller, listener, draws).catch(error => cutOff(listener, error));
   } else {
     const added = current ? addRequest(current, outgoing, draws) : addAlone(caller, listener);
     attach(listener, added);
+    if (!outgoing.isRead) watchWrite(listener);
     void pursue(listener, added);
   }
   return listener.promise;

@@ -74,7 +74,7 @@ function reactionTo(listener: Listener, request: Request, attempt: Open, isResum
 
 export async function awaitDecision(listener: Listener, request: Request, decided: Promise<Decision | undefined>, since: number): Promise<void> {
   const decision = await decided;
-  hold(listener.current, since, Date.now());
+  hold(listener, since, Date.now());
   request.failures = 0;
   if (decision) applyDecision(request, decision);
   if (decision && decision.action !== "resend") await commitDecision();
@@ -85,11 +85,11 @@ async function awaitBackoff(listener: Listener, request: Request, since: number)
   const delay = delayOf(request.step, request, request.failures + (current?.journal.failures ?? 0));
   const { promise, resolve } = Promise.withResolvers<void>();
   listener.wake = resolve;
-  hold(current, since, Date.now() + delay);
+  hold(listener, since, Date.now() + delay);
   await backOff(request.step, request, undefined, delay, promise);
   listener.wake = undefined;
   // A pause or an outage of the cluster can prolong a backoff, and an abort or an operator can shorten it.
-  hold(current, since, Date.now());
+  hold(listener, since, Date.now());
   release(current);
 }
 

@@ -9,8 +9,8 @@ import { rulesOf } from "../rules.ts";
 import { scheduler } from "../tasks.ts";
 import { issuerOf } from "./credentials.ts";
 import { mayHaveActed, newJournal } from "./journal.ts";
-import { noteHandover } from "./listeners.ts";
 import type { Journal, Request } from "./records.ts";
+import { noteEnd, noteStart } from "./sharing.ts";
 import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
 import { runTries } from "./tries.ts";
@@ -34,10 +34,7 @@ export function abandon({ journal }: Step): void {
 function checkWrite(step: Step, journal: Journal, request: Request): void {
   const isLeftOut = request.usedIn < journal.tries;
   // A request for which the script still waits continues without its step.
-  if (request.listener && !request.outgoing!.options.isOneWay) {
-    noteHandover(step.caller.frame);
-    (step.caller.frame.unanswered ??= []).push(request);
-  }
+  if (request.listener && !request.outgoing!.options.isOneWay) (step.caller.frame.unanswered ??= []).push(request);
   if (request.listener || request.isForToken || (isLeftOut && step.options.rerun)) return;
   if (request.state.is === "unsent" && outcomeOf(request)?.failure === "transient" && !request.isOptional) {
     scheduler("report", "ambiguous", labelOf(step), `it has completed although ${request.kind} was not performed`);
@@ -94,6 +91,7 @@ export async function execute(step: Step): Promise<unknown> {
   const journal = (step.journal ??= step.storedJournal ? restore(step, step.storedJournal) : newJournal(step));
   journal.failures = 0;
   step.state = "running";
+  noteStart(journal);
   try {
     const value = await runtime.runIn(scope, () => runTries(step, journal));
     complete(step, journal, value);
@@ -107,6 +105,7 @@ export async function execute(step: Step): Promise<unknown> {
     scheduler("endTask", scope, error);
     throw error;
   } finally {
+    noteEnd(journal);
     if (step.hasBackedOff) scheduler("endRetries");
     save(step);
     step.hasLongLog &&= false;

@@ -10,11 +10,12 @@ import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
 import type { Verdict } from "./failures.ts";
 import { describeFailure, describeRequest } from "./identity.ts";
-import { beginTry, replaying } from "./journal.ts";
+import { beginTry } from "./journal.ts";
 import { attach, cutOff, elsewhere, newListener } from "./listeners.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
-import { CHANGED_ADVICE, QUEUE_ADVICE } from "./requests.ts";
+import { CHANGED_ADVICE } from "./requests.ts";
 import { countText, isDeclined, pursue } from "./resends.ts";
+import { addStray, noteInterruption, noteRetry } from "./sharing.ts";
 import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 
 /** The most tries that follow each other without counting as failures. */
@@ -61,21 +62,11 @@ async function limitTime(current: Try, ended: Promise<Ending>, timeout: number):
     if (failures < attemptsOf(step)) awaited.forEach(timeOut);
     if (isStreaming || step.options.rerun || failures >= attemptsOf(step)) {
       current.isAbandoned = true;
-      noteQueuedWork(current);
+      noteInterruption(current);
       return { by: "failure", error };
     }
     delay = delayOf(step, undefined, ++journal.failures);
   }
-}
-
-/** Notes that a try ends before its function. If that waits for no request of its own, a shared queue may make or have made one for it. */
-function noteQueuedWork({ step, journal, number, handovers }: Try): void {
-  const hasOwnWait =
-    journal.requests.some(({ usedIn, state }) => usedIn === number && state.is !== "answered") ||
-    [...(journal.steps?.values() ?? [])].some(({ state }) => state === "running" || state === "interrupted");
-  if (hasOwnWait || step.options.rerun) return;
-  step.caller.frame.hasQueuedWork = true;
-  if (step.caller.frame.handovers !== handovers) step.doubtSince ??= Date.now();
 }
 
 /** Asks about each inner step that an earlier try has interrupted, and that the function has left out. */
@@ -136,15 +127,6 @@ async function awaitResume({ step, journal }: Try, request: Request | undefined,
   return undefined;
 }
 
-/** Asks before another try if the function may have caused a write that its journal lacks. */
-async function confirmRerun({ step }: Try): Promise<[unknown] | undefined> {
-  const decision = await requireDecision(step, "E0364", `has failed, and may have a write that another step has started for it (${QUEUE_ADVICE})`);
-  step.doubtSince = undefined;
-  await commitDecision();
-  if (decision.action === "fail") throw new FinalError(decision.message);
-  return decision.action === "answer" ? [decision.value] : undefined;
-}
-
 /** Waits until no request can leave a queue any more, and each is known to have been sent or not. */
 async function withdrawAll({ requests }: Journal): Promise<void> {
   const open = requests.filter(({ state, type }) => state.is === "open" && type !== "worker");
@@ -162,12 +144,12 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
   const isResumed = current.resumes !== resumes;
   if (verdict === "bug" && !isResumed) throw mark(error, verdict, frame);
-  const mayHaveForeignWrite = isCancellation(error) ? elsewhere.cutOffAt === Date.now() : frame.handovers !== current.handovers && !step.options.rerun;
+  if (isCancellation(error) && elsewhere.cutOff) addStray(elsewhere.cutOff);
+  noteRetry(current);
   const request = verdict === "declined" ? current.last : (transientRequest(current) ?? current.waiting.find(isInDoubt) ?? current.waiting[0]);
   dismiss(error);
   await cancelTry(current);
   if (verdict === "refusal") throw mark(error, verdict, frame);
-  if (mayHaveForeignWrite) return await confirmRerun(current);
   if (verdict === "restart" || verdict === "bug") return undefined;
   // The request has counted the failure that the function has seen, but not a timeout.
   journal.failures += (request?.failures ?? 0) + (request?.failures && outcomeOf(request)?.failure ? 0 : 1);
@@ -188,7 +170,6 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
   for (let restarts = 0; ; ) {
     const current = beginTry(step, journal);
     if (elsewhere.failed) current.earlierFailure = elsewhere.failed;
-    if (caller.frame.handovers) current.handovers = caller.frame.handovers;
     const task: Task = { frame: caller.frame, names: { id: journal.id }, step, attempt: current, saga: caller.saga, outer: caller };
     current.scope = scheduler("beginTask", task, current.replay ? "try" : "plain", current.number);
     try {
@@ -196,7 +177,6 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       const ending = await (options.timeout === undefined ? ended : limitTime(current, ended, options.timeout));
       current.drawsLeft = 0;
       current.end = undefined;
-      if (current.replay) replaying.delete(current);
       const error = ending.by !== "return" ? ending.error : (current.unhandled || step.isUndo) && ignoredFailure(current);
       if (ending.by === "return" && !error) {
         if (!current.replay) return ending.value;
@@ -211,8 +191,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
     } catch (error) {
-      replaying.delete(current);
-      if (current.end && isCancellation(error)) noteQueuedWork(current);
+      if (current.end && isCancellation(error)) noteInterruption(current);
       abandonTry(current);
       throw error;
     }
