@@ -21,6 +21,9 @@ const DIFFERENCES = {
   none: ["note", ["rent", "rent", "rent"]],
 };
 
+/** The layouts in which a step makes several payments itself. */
+const SHARED_STEPS = ["single", "lanes"];
+
 /** The weights of the faults, which project/provider.js defines. */
 const PROFILES = {
   statuses: { ok: 3, unavailable: 2, "gateway-timeout": 2, throttled: 1 },
@@ -41,10 +44,10 @@ function draw(random, usesSdks) {
   const choose = weights => weighted(random, weights);
   const profile = choose({ statuses: 9, network: 10, outage: 1 });
   const transport = choose(usesSdks ? { stripe: 3, openai: 2 } : { http: 3, service: 1 });
-  const layout = choose({ single: 10, each: 3, keyed: 2, nested: 3, outside: 3 });
+  const layout = choose({ single: 10, each: 3, keyed: 2, nested: 3, lanes: 2, outside: 3 });
   const order = choose({ sequential: 3, parallel: 3, staggered: 2, limited: 1, skipping: 2, draining: 1 });
-  const isConcurrent = ["parallel", "staggered"].includes(order);
-  const count = order === "limited" ? 3 : random.pick([2, 2, 3]);
+  const isConcurrent = layout === "lanes" || ["parallel", "staggered"].includes(order);
+  const count = order === "limited" || layout === "lanes" ? 3 : random.pick([2, 2, 3]);
   const faults = random.list(1, 4, () => choose(PROFILES[profile]));
   return {
     transport,
@@ -57,7 +60,7 @@ function draw(random, usesSdks) {
     deadline: transport === "service" ? "none" : choose({ none: 2, signal: 1, timer: 1 }),
     layout,
     order,
-    queue: isConcurrent ? choose(usesSdks ? { none: 1, "p-queue": 2 } : { none: 4, chain: 1, callbacks: 1 }) : "none",
+    queue: isConcurrent ? choose(usesSdks ? { none: 1, "p-queue": 2 } : { none: 4, chain: 1, callbacks: 1, async: 1 }) : "none",
     timeout: choose({ none: 4, outer: 2, inner: layout === "nested" ? 2 : 0 }),
     ending: choose({ none: 8, otherwise: 2, resume: 2, "late-resume": 1, abort: 2, cancel: 2 }),
     attempts: random.integer(1, 3),
@@ -81,7 +84,7 @@ export function needsOnlyResends({ profile, ending, timeout, layout, queue, dead
 
 /** @type {(scenario: Scenario) => boolean} */
 function skipsWrites({ layout, order }) {
-  return layout === "single" && ["skipping", "draining"].includes(order);
+  return SHARED_STEPS.includes(layout) && ["skipping", "draining"].includes(order);
 }
 
 /** @type {((scenario: Scenario) => boolean)[]} The combinations that are never generated. */
@@ -94,7 +97,7 @@ const EXCLUSIONS = [
   // Outside steps, each request is a step of its own, so a client that repeats one asks for two payments.
   it => it.layout === "outside" && (it.client !== "plain" || ["stripe", "openai"].includes(it.transport)),
   // A step that is refused after an earlier write has no result for its undo.
-  it => it.layout === "single" && it.ending === "cancel" && it.refusal === "thrown",
+  it => SHARED_STEPS.includes(it.layout) && it.ending === "cancel" && it.refusal === "thrown",
   // Undecidable: a rerun that skips the first of two equal writes looks exactly like one that repeats it.
   it => skipsWrites(it) && it.difference === "none" && !(needsOnlyResends(it) && it.auth === "none"),
   // Undecidable: after a rejection, another user's token looks like a renewed one.

@@ -10,7 +10,7 @@ const ENOUGH_ATTEMPTS = 20;
 
 /** @type {(scenario: Scenario) => boolean} A step with several payments cannot be undone if one is refused. */
 function hasUndos({ ending, refusal, layout }) {
-  return ending === "cancel" || (ending === "none" && refusal === "thrown" && !["single", "outside"].includes(layout));
+  return ending === "cancel" || (ending === "none" && refusal === "thrown" && !["single", "lanes", "outside"].includes(layout));
 }
 
 /** @type {(scenario: Scenario, indexes: number[], level: "outer" | "inner") => object} */
@@ -46,7 +46,12 @@ function payAll(scenario, payOne, beliefs) {
   const bodyFor = index => counted(`pay ${index}`, () => payOne(index));
   const stepFor = (index, level) => step(`pay ${index}`, bodyFor(index), stepOptions(scenario, [index], level));
   const keyedStep = index => step("pay", bodyFor(index), { ...stepOptions(scenario, [index], "outer"), key: index });
+  const lane = indexes => {
+    const name = `pay ${indexes}`;
+    return step(name, counted(name, ORDERS[scenario.order](indexes, payOne)), stepOptions(scenario, indexes, "outer")).then(keep);
+  };
   const layouts = {
+    lanes: () => Promise.all([[0, 2], [1]].map(lane)),
     single: () => stepForAll(payOne).then(keep),
     nested: () => stepForAll(index => stepFor(index, "inner")).then(keep),
     each: traversal(index => stepFor(index, "outer").then(keep)),

@@ -59,4 +59,25 @@ export const QUEUES = {
       if (waiting.length === 1) waiting[0]();
     });
   },
+  // The same with two tasks at a time, whose results pass through the variables of an async function.
+  async() {
+    const waiting = [];
+    let free = 2;
+    const work = async () => {
+      const { task, resolve, reject } = waiting.shift();
+      free--;
+      try {
+        resolve(await task());
+      } catch (error) {
+        reject(error);
+      } finally {
+        free++;
+        if (waiting.length > 0) void work();
+      }
+    };
+    return task => new Promise((resolve, reject) => {
+      waiting.push({ task, resolve, reject });
+      if (free > 0) void work();
+    });
+  },
 };

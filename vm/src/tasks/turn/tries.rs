@@ -14,7 +14,7 @@ use js::image::layout::{promise, scope, wait};
 use js::image::{Flags, Intrinsic, Slot};
 use js::machine::Machine;
 use js::machine::host::DrawKind;
-use js::machine::standard::Completion;
+use js::machine::standard::{Completion, Destination};
 
 fn property<'m>(machine: &'m Machine<'_>, object: HeapId, name: &str) -> Option<&'m Slot> {
     Some(&machine.node(object).properties.get(&name.into())?.value)
@@ -130,11 +130,12 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Tells whether the result of a promise reaches `root`, or gets lost in a race that a timer has won.
     pub(super) fn fate_of(&mut self, start: Value<'p>, root: Value<'p>) -> Completion<'p> {
-        let root = root.as_node().unwrap_or(self.changes.root);
+        let run = Destination::Run(self.changes.root);
+        let destination = root.as_node().map_or(run, Destination::Promise);
         let Some(start) = start.as_node() else {
             return Ok(Value::Undefined);
         };
-        let fate = match self.machine.follow_result(start, root)? {
+        let fate = match self.machine.follow_result(start, destination)? {
             (_, true) => "awaited",
             (Some(lost_at), _) if self.machine.node(lost_at).has(Flags::TIMED_OUT) => "timed out",
             _ => "unknown",

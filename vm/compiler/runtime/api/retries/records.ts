@@ -172,6 +172,8 @@ export interface Listener extends PromiseWithResolvers<unknown> {
   outgoing: Outgoing;
   request?: Request;
   isDetached?: boolean;
+  /** When its write was found to be stray. */
+  strayAt?: number;
   /** Ends its backoff. */
   wake?: () => void;
 }

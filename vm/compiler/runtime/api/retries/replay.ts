@@ -50,6 +50,8 @@ export function takeEqual(current: Try, replay: Replay, outgoing: Outgoing): Req
   if (found.isRead) return found;
   if (hasSucceeded(found) && candidates!.some(it => it.position > found.answeredAt! && isEqual(it))) reportEqualWrites(current, found);
   replay.expected.delete(found);
+  // It may instead be an earlier write of the same contents, whose token the client has replaced since.
+  if (candidates!.some(it => it.position < found.position)) return found;
   replay.reached.set(found.kind, Math.max(found.position, replay.reached.get(found.kind) ?? 0));
   return found;
 }

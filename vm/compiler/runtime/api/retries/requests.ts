@@ -1,19 +1,19 @@
 // Decides whether a request of the script is new, repeats an equal one, or must not be sent.
 
 import { copyOf, digestOf, textOf, withText } from "../contents.ts";
-import { labelOf, requireDecision } from "../operator.ts";
+import { labelOf } from "../operator.ts";
 import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { nextRequestId, quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
 import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
-import { describeFailure, describeRequest, identify, identityOf, quote } from "./identity.ts";
+import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
 import { addRequest, isForToken, newRequest, remove } from "./journal.ts";
 import { attach, cutOff, endTry, hasLostRace, newListener } from "./listeners.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
 import { awaitPosition, conflictOf, substituteOf, takeEqual } from "./replay.ts";
-import { awaitDecision, pursue } from "./resends.ts";
+import { askBeforeSending, pursue } from "./resends.ts";
 import { QUEUE_ADVICE, needsCheck, riskOf, watchWrite } from "./sharing.ts";
 import { hasSucceeded, isInDoubt, keepFailure, reportDoubt, resolveReport } from "./states.ts";
 
@@ -70,10 +70,6 @@ function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | 
   if (candidates.length === 0) return undefined;
   const { contents, credentials } = identify(outgoing);
   return candidates.find(it => !it.isUnseen && identityOf(it).contents === contents && identityOf(it).credentials === credentials);
-}
-
-function askBeforeSending(listener: Listener, request: Request, reason: string): Promise<void> {
-  return awaitDecision(listener, request, requireDecision(request.step, "E0364", `is about to send ${quote(request)}, ${reason}`), Date.now());
 }
 
 /** The decision is about the new write, which replaces the earlier one. */

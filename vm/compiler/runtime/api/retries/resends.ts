@@ -11,9 +11,10 @@ import { sendAttempt } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { hold, release } from "./clock.ts";
 import { isRejected, mayHaveExpired, noteRejection, renewCredentials } from "./credentials.ts";
-import { describeFailure, describeRequest } from "./identity.ts";
+import { describeFailure, describeRequest, quote } from "./identity.ts";
 import { cutOff, deliver, endTry, tryOf } from "./listeners.ts";
 import type { Listener, Request, Try } from "./records.ts";
+import { ORPHAN_RISK, QUEUE_ADVICE, mayBeOrphaned } from "./sharing.ts";
 import { applyDecision, hasSucceeded, outcomeOf, recall, reopen } from "./states.ts";
 import type { Open } from "./states.ts";
 
@@ -72,12 +73,16 @@ function reactionTo(listener: Listener, request: Request, attempt: Open, isResum
   return obstacleTo(request) ? "resend" : "back off";
 }
 
-export async function awaitDecision(listener: Listener, request: Request, decided: Promise<Decision | undefined>, since: number): Promise<void> {
+async function awaitDecision(listener: Listener, request: Request, decided: Promise<Decision | undefined>, since: number): Promise<void> {
   const decision = await decided;
   hold(listener, since, Date.now());
   request.failures = 0;
   if (decision) applyDecision(request, decision);
   if (decision && decision.action !== "resend") await commitDecision();
+}
+
+export function askBeforeSending(listener: Listener, request: Request, reason: string): Promise<void> {
+  return awaitDecision(listener, request, requireDecision(request.step, "E0364", `is about to send ${quote(request)}, ${reason}`), Date.now());
 }
 
 async function awaitBackoff(listener: Listener, request: Request, since: number): Promise<void> {
@@ -168,6 +173,11 @@ export async function pursue(listener: Listener, request: Request): Promise<void
       if (obstacle) {
         const problem = `may or may not have performed ${describeRequest(request)}, and ${obstacle}`;
         await awaitDecision(listener, request, requireDecision(request.step, "E0362", problem), Date.now());
+        continue;
+      }
+      if (request.sends > 0 && request.state.is !== "open" && mayBeOrphaned(listener)) {
+        listener.strayAt = undefined;
+        await askBeforeSending(listener, request, `${ORPHAN_RISK} (${QUEUE_ADVICE})`);
         continue;
       }
       if (request.state.is !== "open") sendAttempt(request);

@@ -9,6 +9,7 @@ import { quiescence, scheduler } from "../tasks.ts";
 import type { Journal, Listener, Request, Try } from "./records.ts";
 
 export const QUEUE_ADVICE = "if steps share a queue, write `queue.add(() => step(…))`";
+export const ORPHAN_RISK = "perhaps for a step that has given up";
 const STRAY_KINDS_MAX = 256;
 
 interface Stray {
@@ -56,7 +57,9 @@ export function addStray({ kind, step }: Request): void {
 
 function checkWrites(): void {
   for (const listener of unchecked!) {
-    if (!listener.isDetached && isStray(listener)) addStray(listener.request!);
+    if (listener.isDetached || !isStray(listener)) continue;
+    listener.strayAt = Date.now();
+    addStray(listener.request!);
   }
   unchecked = undefined;
 }
@@ -87,6 +90,11 @@ function mayBeOrphan({ current, outlived }: Listener): boolean {
   return ((outlived ?? current)?.journal.startedAt ?? Infinity) <= orphanedAt;
 }
 
+/** Returns whether the step that has asked for a stray write may have given up since, so that it must not be resent. */
+export function mayBeOrphaned({ strayAt = Infinity }: Listener): boolean {
+  return strayAt <= orphanedAt;
+}
+
 /** Returns whether a write must wait until all other code does, and then pass `riskOf`. */
 export function needsCheck(listener: Listener): boolean {
   return retrying.size > 0 || mayBeOrphan(listener);
@@ -101,7 +109,7 @@ export function riskOf(listener: Listener): string | undefined {
   const { current, outgoing } = listener;
   if (current?.replay && mayLackWrite(current.journal, outgoing.kind)) return "which another step may have sent for it";
   if (!needsCheck(listener) || !isStray(listener)) return undefined;
-  if (mayBeOrphan(listener)) return "perhaps for a step that has given up";
+  if (mayBeOrphan(listener)) return ORPHAN_RISK;
   const mayHaveSent = (other: Journal): boolean =>
     mayLackWrite(other, outgoing.kind) || other.requests.some(it => it.kind === outgoing.kind && !it.isWithdrawn);
   const isRepeated = [...retrying].some(other => !isWithin(current?.step, other) && mayHaveSent(other));

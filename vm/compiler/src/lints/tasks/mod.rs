@@ -74,6 +74,8 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
             findings.names.extend(script.literal_names());
             let exports = script.exported_workers();
             let stubs = script.exported(|value| Some(requests::stub(&script, value)?.0));
+            let objects = script.exported(|value| script.property_names(value));
+            program.objects.insert(index, objects);
             program.stubs.insert(index, stubs);
             program.exports.insert(index, exports);
         });
@@ -84,7 +86,7 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
 /// Runs the checks of edition 3.
 fn check_workflows(script: &Script<'_, '_, '_>, resends_requests: bool) -> Vec<Diagnostic> {
     let mut found = unawaited::check(script);
-    found.extend(step_names::check(script));
+    found.extend(step_names::check(script, resends_requests));
     found.extend(options::check_durations(script));
     found.extend(step_traps::random_keys(script));
     found.extend(module_state::check(script));

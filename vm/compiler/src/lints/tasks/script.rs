@@ -38,6 +38,8 @@ pub(super) struct Program<'w> {
     pub(super) exports: BTreeMap<usize, BTreeMap<String, &'w Worker>>,
     /// The exported stubs of those files.
     pub(super) stubs: BTreeMap<usize, BTreeMap<String, Route<'w>>>,
+    /// The property names of their exported objects, if all are known.
+    pub(super) objects: BTreeMap<usize, BTreeMap<String, Vec<String>>>,
 }
 
 impl<'w> Program<'w> {
@@ -52,6 +54,7 @@ impl<'w> Program<'w> {
             exports: BTreeMap::new(),
             edition,
             stubs: BTreeMap::new(),
+            objects: BTreeMap::new(),
         }
     }
 
@@ -262,6 +265,32 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
             }
         }
         Property::Absent
+    }
+
+    /// Returns the names of all properties of an object, which may be imported or spread from others.
+    pub(super) fn property_names(&self, object: &'a Expression<'a>) -> Option<Vec<String>> {
+        let mut names = Vec::new();
+        let mut objects = vec![object];
+        for _ in 0..ALIASES_MAX {
+            let Some(object) = objects.pop().map(|it| self.value(it)) else {
+                return Some(names);
+            };
+            let Expression::ObjectExpression(literal) = object else {
+                let (specifier, name) = self.import(object)?;
+                let exports = self.program.objects.get(self.imports.get(specifier)?)?;
+                names.extend_from_slice(exports.get(name)?);
+                continue;
+            };
+            for property in &literal.properties {
+                match property {
+                    ObjectPropertyKind::SpreadProperty(spread) => objects.push(&spread.argument),
+                    ObjectPropertyKind::ObjectProperty(own) => {
+                        names.push(own.key.static_name()?.into_owned());
+                    }
+                }
+            }
+        }
+        None
     }
 
     /// Returns the value of an option that is known to be set.

@@ -13,6 +13,15 @@ use crate::image::{Class, Flags, Slot};
 /// The maximum number of nodes that one search visits. Beyond it, the work does not count as abandoned.
 const VISITED_MAX: usize = 256;
 
+/// The promises at which a result counts as awaited.
+#[derive(Clone, Copy)]
+pub enum Destination {
+    /// This root promise of the run, and the promises of its handlers.
+    Run(HeapId),
+    /// Only this promise.
+    Promise(HeapId),
+}
+
 impl Machine<'_> {
     /// Flags a node whose result is no longer awaited. A race that another reply has won flags nothing, because pools
     /// of concurrent work are written that way.
@@ -46,12 +55,13 @@ impl Machine<'_> {
     /// If the result of a promise or listener is abandoned, returns the flagged node at which it gets lost. `root` and
     /// the promises of handlers are awaited.
     pub fn abandoned_at(&mut self, start: HeapId, root: HeapId) -> Result<Option<HeapId>, Trap> {
-        self.follow_result(start, root).map(|(lost_at, _)| lost_at)
+        self.follow_result(start, Destination::Run(root))
+            .map(|(lost_at, _)| lost_at)
     }
 
     /// Returns whether the result of a promise or listener is known to reach `root` or a handler.
     pub fn is_awaited(&mut self, start: HeapId, root: HeapId) -> Result<bool, Trap> {
-        self.follow_result(start, root)
+        self.follow_result(start, Destination::Run(root))
             .map(|(_, is_awaited)| is_awaited)
     }
 
@@ -59,12 +69,16 @@ impl Machine<'_> {
     pub fn follow_result(
         &mut self,
         start: HeapId,
-        root: HeapId,
+        destination: Destination,
     ) -> Result<(Option<HeapId>, bool), Trap> {
         let (mut visited, mut next, mut found, mut is_awaited) = (vec![start], 0, None, false);
         while let Some(id) = visited.get(next).copied() {
             let node = self.node(id);
-            is_awaited = node.class == Class::Promise && (id == root || node.has(Flags::TRACKED));
+            is_awaited = node.class == Class::Promise
+                && match destination {
+                    Destination::Run(root) => id == root || node.has(Flags::TRACKED),
+                    Destination::Promise(promise) => id == promise,
+                };
             if is_awaited || visited.len() > VISITED_MAX {
                 found = None;
                 break;

@@ -39,6 +39,7 @@ use crate::data::value::{HeapId, Value};
 use crate::error::{CallSites, Trap, TrapKind};
 use crate::image::{Class, Flags, HeapNode, Image, Intrinsic, Nodes, Slot};
 
+pub use abandonment::Destination;
 pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
 pub use coroutines::Resume;
 pub(super) use lookup::Reader;
