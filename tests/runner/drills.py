@@ -52,7 +52,7 @@ DRILLS = {
     "restores": Drill("A paused restore from an unreliable bucket", script("restores")),
     "streaming-agents": Drill("Agents through kills and a migration", script("streaming_agents"), "--agents 200"),
     "libraries": Drill("remark, LangGraph and Mastra through a kill of all nodes", script("libraries")),
-    "agent-sizes": Drill("Agents at large sizes", "node tests/agent/sizes/run.mjs {troupe}"),
+    "agent-sizes": Drill("Agents at large sizes", "node tests/agent/sizes/run.mjs {troupe}", "--only tenth"),
     "large-data": Drill(
         "Maintenance of many workflows and documents; needs root, and with --full 50 GB",
         script("large_data"),

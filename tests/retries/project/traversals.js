@@ -19,7 +19,7 @@ export const ORDERS = {
   skipping(items, visit) {
     const results = [];
     return async () => {
-      for (const item of items) results[item] ??= await visit(item);
+      for (const [at, item] of items.entries()) results[at] ??= await visit(item);
       return results;
     };
   },
