@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 // Runs generated payment programs under faults, and checks the invariants of retries. README.md describes the options.
 
-import { appendFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { judge } from "./invariants.mjs";
-import { describe, generate } from "./scenarios.mjs";
+import { describe, generate, withPayments } from "./scenarios.mjs";
 import { MANIFESTS, runScenarios } from "./stage.mjs";
 
 const USAGE = "usage: run.mjs TROUPE [--first-seed=N] [--runs=N] [--sdk-runs=N] [--rules=requests|functions] [--verdicts=FILE]";
@@ -85,12 +85,23 @@ function runSet(set, options) {
   if (having("wrong").length > 0) process.exitCode = 1;
 }
 
+/** @type {(options: ReturnType<typeof readOptions>) => void} Runs the scenarios that few seeds generate. */
+function runRareScenarios(options) {
+  const lines = readFileSync(new URL("rare.jsonl", import.meta.url), "utf8").trim().split("\n");
+  const scenarios = lines.map(line => withPayments(JSON.parse(line)));
+  const traces = runScenarios(scenarios, { ...options, set: "plain" });
+  const results = scenarios.map((scenario, index) => report({ set: "rare", scenario, trace: traces[index], options }));
+  console.log(`${results.length} rare scenarios: ${tally(results.map(({ verdict }) => verdict))}`);
+  if (results.some(({ verdict }) => verdict === "wrong")) process.exitCode = 1;
+}
+
 try {
   const options = readOptions();
   if (options.verdicts) writeFileSync(options.verdicts, "");
   for (const [set, count] of Object.entries(options.runs)) {
     if (count > 0) runSet(set, options);
   }
+  if (options.runs.plain > 1) runRareScenarios(options);
 } catch (error) {
   console.error(error.message);
   process.exitCode = 2;

@@ -104,14 +104,17 @@ const EXCLUSIONS = [
   it => skipsWrites(it) && it.difference === "credentials" && it.auth.endsWith("token"),
 ];
 
+/** @type {(choices: Omit<Scenario, "payments">) => Scenario} */
+export function withPayments(choices) {
+  const [field, values] = DIFFERENCES[choices.difference];
+  return { ...choices, payments: values.slice(0, choices.count).map(value => ({ ...PAYMENT, [field]: value })) };
+}
+
 /** @type {(seed: number, usesSdks: boolean) => Scenario} */
 export function generate(seed, usesSdks) {
   const random = new Random(seed);
   for (;;) {
-    const choices = draw(random, usesSdks);
-    const [field, values] = DIFFERENCES[choices.difference];
-    const payments = values.slice(0, choices.count).map(value => ({ ...PAYMENT, [field]: value }));
-    const scenario = { seed, ...choices, payments };
+    const scenario = withPayments({ seed, ...draw(random, usesSdks) });
     if (!EXCLUSIONS.some(excludes => excludes(scenario))) return scenario;
   }
 }

@@ -37,9 +37,12 @@ export function newListener(current: Try | undefined, outgoing: Outgoing): Liste
 export function attach(listener: Listener, request: Request): void {
   const earlier = request.listener;
   if (earlier) {
-    // It has lost a race, but may still be awaited later.
+    // It has lost a race, but may still be awaited later. With a direct link, `fateOf` would take that race for the new listener's.
     detach(earlier);
-    earlier.resolve(listener.promise);
+    listener.promise.then(
+      value => earlier.resolve(value),
+      error => earlier.reject(error),
+    );
   }
   listener.request = request;
   request.listener = listener;

@@ -28,6 +28,8 @@ export interface Journal {
   isRenewed?: boolean;
   /** The choices of fresh values that remain if the current one changes a write. */
   renewals?: Freshness[];
+  /** The write at which the runtime has ended a try without sending it, until the function makes one of its kind again. */
+  withheld?: { kind: string; quote: string };
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
 }

@@ -7,7 +7,7 @@ import { findRenewed } from "./credentials.ts";
 import { identify, identityOf, reidentify } from "./identity.ts";
 import { remove } from "./journal.ts";
 import type { Replay, Request, Try } from "./records.ts";
-import { hasSucceeded, isInDoubt } from "./states.ts";
+import { hasSucceeded, isInDoubt, outcomeOf } from "./states.ts";
 
 /** The function needed a turn for each answer, so it cannot take many within the budget of one. */
 const ANSWERS_PER_TURN = 16;
@@ -57,7 +57,7 @@ export function takeEqual(current: Try, replay: Replay, outgoing: Outgoing): Req
 }
 
 /** Returns the write of an earlier try of which a new one may be a changed copy. */
-export function conflictOf({ journal }: Try, replay: Replay, outgoing: Outgoing): Request | undefined {
+export function conflictOf({ journal, number }: Try, replay: Replay, outgoing: Outgoing): Request | undefined {
   const { kind } = outgoing;
   const expected = [...replay.expected];
   const equal = replay.earlier.get(identify(outgoing).contents) ?? [];
@@ -65,6 +65,10 @@ export function conflictOf({ journal }: Try, replay: Replay, outgoing: Outgoing)
   const isSkipped = (it: Request): boolean => hasSucceeded(it) && it.answeredAt! < (replay.reached.get(kind) ?? 0) && !equal.includes(it);
   const similar = expected.filter(it => it.kind === kind && !isSkipped(it));
   if (similar.length > 0) return similar.find(it => !hasSucceeded(it)) ?? similar[0];
+  // The values that were repeated for an earlier request, such as a login, may also have been in a write that was refused.
+  const isLeftOut = (it: Request): boolean => it.kind === kind && it.usedIn < number && it.position > (replay.reached.get(kind) ?? 0);
+  const refused = [...replay.redrawn.values()].some(Boolean) && journal.requests.find(it => isLeftOut(it) && outcomeOf(it)?.failure === "refusal");
+  if (refused) return refused;
   // With only recorded answers, the same code makes no other write. After a rejection, it may first fetch a token.
   return replay.hasNewAnswer || journal.rejected ? undefined : expected.find(it => !it.isOptional && (isInDoubt(it) || (hasSucceeded(it) && replay.reached.size === 0)));
 }

@@ -1,6 +1,6 @@
 // Decides whether a request of the script is new, repeats an equal one, or must not be sent.
 
-import { copyOf, digestOf, textOf, withText } from "../contents.ts";
+import { copyOf, digestOf, quoteRequest, textOf, withText } from "../contents.ts";
 import { labelOf } from "../operator.ts";
 import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
@@ -138,6 +138,7 @@ async function continueOwnRetry(listener: Listener, request: Request): Promise<v
 /** Handles a request that follows a failure, a timeout or an earlier try. */
 async function match(caller: Task, listener: Listener, draws: Draws | undefined): Promise<void> {
   const { current, outgoing } = listener;
+  if (current?.journal.withheld?.kind === outgoing.kind) current.journal.withheld = undefined;
   let candidates = givenUp(caller, listener);
   if (candidates.some(it => it.listener)) {
     // A pool of concurrent work also leaves a race, but enters the next one at once.
@@ -154,8 +155,11 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
   if (canWait && needsCheck(listener)) await (current?.replay ? awaitPosition(current, Infinity) : quiescence());
   if (listener.isDetached) return;
   const conflict = outgoing.isRead ? undefined : checkNewWrite(listener, candidates);
-  // The cancellation of the try ends this wait.
-  if (current?.isAbandoned) return void (await listener.promise);
+  if (current?.isAbandoned) {
+    if (!outgoing.isRead && !isForToken(outgoing)) current.journal.withheld = { kind: outgoing.kind, quote: quoteRequest(withText(outgoing)) };
+    // The cancellation of the try ends this wait.
+    return void (await listener.promise);
+  }
   const risk = canWait && !current?.step.options.rerun && !isForToken(outgoing) && riskOf(listener);
   const request = current ? addRequest(current, outgoing, draws) : addAlone(caller, listener);
   attach(listener, request);

@@ -98,6 +98,16 @@ async function settleLeftOut({ step, replay }: Try): Promise<void> {
   }
 }
 
+/** Asks about a write that was never sent, and that the function has since forgotten. Its message may hold another write's nonce. */
+async function settleWithheld({ step, journal }: Try): Promise<void> {
+  const problem = `has run again without repeating ${journal.withheld!.quote}, which was not sent and cannot be resent (${CHANGED_ADVICE})`;
+  let decision = await requireDecision(step, "E0364", problem);
+  while (decision.action === "resend") decision = await requireDecision(step, "E0364", problem);
+  journal.withheld = undefined;
+  await commitDecision();
+  if (decision.action === "fail") throw new FinalError(decision.message);
+}
+
 /** Cancels what a failed try has left running. If the function has thrown, `finally` blocks can still make requests. */
 async function cancelTry(current: Try): Promise<void> {
   current.timerFiredAt = undefined;
@@ -181,6 +191,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       if (ending.by === "return" && !error) {
         if (!current.replay) return ending.value;
         await settleLeftOut(current);
+        if (journal.withheld && !options.rerun) await settleWithheld(current);
         if (!options.rerun) await settleLeftOutSteps(current);
         scheduler("endTask", current.scope);
         return ending.value;
