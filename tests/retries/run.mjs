@@ -85,11 +85,11 @@ function runSet(set, options) {
   if (having("wrong").length > 0) process.exitCode = 1;
 }
 
-/** @type {(options: ReturnType<typeof readOptions>) => void} Runs the scenarios that few seeds generate. */
-function runRareScenarios(options) {
-  const lines = readFileSync(new URL("rare.jsonl", import.meta.url), "utf8").trim().split("\n");
+/** @type {(set: "plain" | "sdk", options: ReturnType<typeof readOptions>) => void} Runs the scenarios that few seeds generate. */
+function runRareScenarios(set, options) {
+  const lines = readFileSync(new URL(`rare-${set}.jsonl`, import.meta.url), "utf8").trim().split("\n");
   const scenarios = lines.map(line => withPayments(JSON.parse(line)));
-  const traces = runScenarios(scenarios, { ...options, set: "plain" });
+  const traces = runScenarios(scenarios, { ...options, set });
   const results = scenarios.map((scenario, index) => report({ set: "rare", scenario, trace: traces[index], options }));
   console.log(`${results.length} rare scenarios: ${tally(results.map(({ verdict }) => verdict))}`);
   if (results.some(({ verdict }) => verdict === "wrong")) process.exitCode = 1;
@@ -100,8 +100,8 @@ try {
   if (options.verdicts) writeFileSync(options.verdicts, "");
   for (const [set, count] of Object.entries(options.runs)) {
     if (count > 0) runSet(set, options);
+    if (count > 1) runRareScenarios(set, options);
   }
-  if (options.runs.plain > 1) runRareScenarios(options);
 } catch (error) {
   console.error(error.message);
   process.exitCode = 2;

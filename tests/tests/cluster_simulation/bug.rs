@@ -48,7 +48,7 @@ impl Bug {
         (Self::Core(Mutant::SkipGatewayDedup), 2),
         (Self::Core(Mutant::DropQueue), 2),
         (Self::Core(Mutant::AckEarly), 1),
-        (Self::Core(Mutant::DropTail), 8),
+        (Self::Core(Mutant::DropTail), 19),
         (Self::Core(Mutant::ForeignEntropy(0)), 2),
         (Self::ProbeEndsLease, 0),
         (Self::IgnoresOldLeaders, 0),
@@ -64,7 +64,7 @@ impl Bug {
         (Self::Core(Mutant::ChildOpensEarly), 0),
         (Self::Core(Mutant::ChildLosesVote), 0),
         (Self::Core(Mutant::LearnerCreatesChild), 0),
-        (Self::Core(Mutant::RemovedChildReturns), 0),
+        (Self::Core(Mutant::RemovedChildReturns), 3),
         (Self::Core(Mutant::CutCoversOneShard), 0),
         (Self::Core(Mutant::BackupSpansSplit), 0),
     ];

@@ -75,6 +75,10 @@ export function kindOf(error: unknown, frame?: Frame): ErrorKind | undefined {
   return undefined;
 }
 
+export function cancellation(message: string): Error {
+  return Object.assign(new Error(message), { code: "E-cancelled" });
+}
+
 /** Tells a cancellation of this code from the failure of a cancelled worker that it has called. */
 export function isCancellation(error: unknown): boolean {
   return (error as Marked | undefined)?.code === "E-cancelled" && !(error as Marked)[KIND];

@@ -129,6 +129,14 @@ export function takeEarlier(log: Log, { kind, text, isRead }: Outgoing): Request
   return found;
 }
 
+/** Returns the write of this try that a package sends again with its own key, as it does after a cancellation has ended its wait. */
+export function retriedByPackage(log: Log, outgoing: Outgoing): Request | undefined {
+  if (outgoing.libraryKey === undefined || outgoing.isRead) return undefined;
+  const found = log.requests.findLast(it => it.libraryKey === outgoing.libraryKey);
+  const isInEffect = found && (found.state === "open" || hasSucceeded(found));
+  return isInEffect && found.usedIn === log.tries && found.kind === outgoing.kind && !differenceOf(found, outgoing) ? found : undefined;
+}
+
 /** Returns the earlier request whose answer holds the token with which `request` was sent. */
 export function sourceOfToken(log: Log, request: Request): Request | undefined {
   const token = request.token;

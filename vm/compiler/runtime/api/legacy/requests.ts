@@ -11,7 +11,7 @@ import type { Message, Outgoing, Step } from "../records.ts";
 import { saveWrite } from "../results.ts";
 import { isKeySpent } from "../statuses.ts";
 import { scheduler, scopeOfWrites } from "../tasks.ts";
-import { addRequest, expectedWrites, isUnsettled, limitReads, reportGuess, takeEarlier } from "./log.ts";
+import { addRequest, expectedWrites, isUnsettled, limitReads, reportGuess, retriedByPackage, takeEarlier } from "./log.ts";
 import { describeRequest, record, recordDecision } from "./outcomes.ts";
 import type { Listener, Log, Request } from "./records.ts";
 
@@ -252,7 +252,10 @@ export function request(step: Step, outgoing: Outgoing, alias?: Promise<unknown>
   const listener: Listener = Promise.withResolvers();
   listener.progress = outgoing.options.progress;
   listener.alias = alias;
-  const earlier = takeEarlier(log, outgoing);
+  const matched = takeEarlier(log, outgoing);
+  const retried = matched ? undefined : retriedByPackage(log, outgoing);
+  retried?.listener?.resolve(listener.promise);
+  const earlier = matched ?? retried;
   if (!earlier && !outgoing.isRead && log.earlier && expectedWrites(log, outgoing.kind).length > 0) {
     diverge(step, log, outgoing, listener).catch(listener.reject);
   } else {

@@ -21,7 +21,7 @@ available.retries = {
   progressOf,
   isLibraryKey({ step, frame }, key) {
     const requests = step ? step.journal!.requests : frame.unanswered;
-    return requests?.findLast(it => it.libraryKey === key) !== undefined;
+    return frame.cancelledKeys?.has(key) || requests?.findLast(it => it.libraryKey === key) !== undefined;
   },
   hasFailedRequest({ attempt }) {
     const current = attempt as Try | undefined;

@@ -5,6 +5,7 @@ import { copyOf } from "../contents.ts";
 import { advise, mark } from "../errors.ts";
 import type { Message, Outgoing } from "../records.ts";
 import { outlivedTry, quiescence, scheduler } from "../tasks.ts";
+import { noteCancelled } from "./cancellations.ts";
 import { remove, retire } from "./journal.ts";
 import type { Listener, Request, Try } from "./records.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
@@ -143,6 +144,7 @@ export function cutOff(listener: Listener, error: unknown): void {
   if (isNew || (state.is === "open" && (state.parts || request.isRead))) recall(request);
   // `race` cancels the branches that a timer has beaten.
   if (current ? current.timerFiredAt === Date.now() && !current.isAbandoned : scheduler("isTimerTurn")) return miss(listener, request);
+  noteCancelled(listener, request);
   if (!tryOf(listener)) reportDoubt(request);
   remove(request.step.caller.frame.unanswered, request);
 }

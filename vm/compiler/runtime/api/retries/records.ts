@@ -65,6 +65,10 @@ export interface Try {
   missed?: Request[];
   /** Those of them after whose failure it has made no other request. */
   unhandled?: Request[];
+  /** Those that it has retried. */
+  retried?: Request[];
+  /** The writes that a cancellation has cut off. */
+  cancelled?: Request[];
   /** Set from the second try on. */
   replay?: Replay;
 }

@@ -1,11 +1,13 @@
 // Decides whether a request of the script is new, repeats an equal one, or must not be sent.
 
 import { copyOf, digestOf, quoteRequest, textOf, withText } from "../contents.ts";
+import { cancellation } from "../errors.ts";
 import { labelOf } from "../operator.ts";
 import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { nextRequestId, quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
+import { cancelledLike, isCancelled } from "./cancellations.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
 import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
 import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
@@ -69,7 +71,9 @@ function givenUp({ frame }: Task, { current, outlived, outgoing }: Listener): Re
 function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | undefined {
   if (candidates.length === 0) return undefined;
   const { contents, credentials } = identify(outgoing);
-  return candidates.find(it => !it.isUnseen && identityOf(it).contents === contents && identityOf(it).credentials === credentials);
+  const equal = candidates.filter(it => !it.isUnseen && identityOf(it).contents === contents && identityOf(it).credentials === credentials);
+  // The script may have replaced one that was never performed, whereas one in doubt must be settled in any case.
+  return equal.find(it => it.state.is !== "unsent") ?? equal[0];
 }
 
 /** The decision is about the new write, which replaces the earlier one. */
@@ -89,7 +93,8 @@ function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | un
   const unsettled = candidates.find(it => isInDoubt(it) || hasSucceeded(it) || (current && mayHaveExpired(current, it)));
   if (unsettled && !current) return { earlier: unsettled, advice: "put the request and its retries into a step" };
   if (unsettled && unsettled.step !== current!.step) return { earlier: unsettled, advice: QUEUE_ADVICE };
-  if (unsettled?.isAborted) return { earlier: unsettled, advice: "give each write a step of its own" };
+  const aborted = unsettled?.isAborted ? unsettled : cancelledLike(listener).find(it => !it.isWithdrawn && (isInDoubt(it) || hasSucceeded(it)));
+  if (aborted) return { earlier: aborted, advice: "give each write a step of its own" };
   if (unsettled) {
     // It may be the script's own retry. Once the first write has an answer, the function will show whether it wants both.
     timeOut(unsettled);
@@ -127,7 +132,11 @@ async function repeatRecorded(listener: Listener, request: Request, draws: Draws
 
 async function continueOwnRetry(listener: Listener, request: Request): Promise<void> {
   remove(listener.current?.missed, request);
-  if (listener.current) remove(request.step.caller.frame.unanswered, request);
+  remove(listener.current?.cancelled, request);
+  if (listener.current) {
+    remove(request.step.caller.frame.unanswered, request);
+    if (!request.isRead) (listener.current.retried ??= []).push(request);
+  }
   timeOut(request);
   attach(listener, request);
   // `fetch` expects the parts of a response after its call has returned.
@@ -139,6 +148,7 @@ async function continueOwnRetry(listener: Listener, request: Request): Promise<v
 async function match(caller: Task, listener: Listener, draws: Draws | undefined): Promise<void> {
   const { current, outgoing } = listener;
   if (current?.journal.withheld?.kind === outgoing.kind) current.journal.withheld = undefined;
+  if (isCancelled(caller.frame, listener)) throw cancellation("the request was cancelled");
   let candidates = givenUp(caller, listener);
   if (candidates.some(it => it.listener)) {
     // A pool of concurrent work also leaves a race, but enters the next one at once.
@@ -146,8 +156,13 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
     candidates = givenUp(caller, listener);
   }
   if (listener.isDetached) return;
-  const retried = findOwnRetry(listener, candidates);
+  const retried = findOwnRetry(listener, [...candidates, ...cancelledLike(listener)]);
   if (retried) return await continueOwnRetry(listener, retried);
+  if (findOwnRetry(listener, (listener.outlived ?? current)?.retried ?? [])) {
+    // An SDK that has lost a race goes on retrying, although the script's own retry has taken over its request.
+    await quiescence();
+    if (hasLostRace(listener)) throw cancellation("the script has retried this request itself");
+  }
   const recorded = current?.replay && takeEqual(current, current.replay, outgoing);
   if (recorded) return await repeatRecorded(listener, recorded, draws);
   // Concurrent code may yet repeat the expected writes.
@@ -180,8 +195,8 @@ export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   freezeMessage(outgoing);
   const listener = newListener(current, outgoing);
   const draws = current && takeDraws(current);
-  const mayRepeat = current ? current.replay || current.missed || current.timerFiredAt !== undefined : caller.frame.unanswered?.length;
-  if (mayRepeat || listener.outlived || needsCheck(listener)) {
+  const mayRepeat = current ? current.replay || current.missed || current.cancelled || current.timerFiredAt !== undefined : caller.frame.unanswered?.length;
+  if (mayRepeat || caller.frame.cancelledKeys || listener.outlived || needsCheck(listener)) {
     if (current) current.unhandled = undefined;
     match(caller, listener, draws).catch(error => cutOff(listener, error));
   } else {

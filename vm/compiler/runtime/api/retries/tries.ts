@@ -1,6 +1,6 @@
 // Runs the function of a step. It runs again only if resending a request cannot help.
 
-import { FinalError, coded, dismiss, isCancellation, mark, messageOf } from "../errors.ts";
+import { FinalError, cancellation, coded, dismiss, isCancellation, mark, messageOf } from "../errors.ts";
 import { commitDecision, labelOf, requireDecision, resumes, suspend } from "../operator.ts";
 import type { Step, Task } from "../records.ts";
 import { execute } from "../rules.ts";
@@ -117,7 +117,7 @@ async function cancelTry(current: Try): Promise<void> {
 
 function abandonTry(current: Try): void {
   current.isAbandoned = true;
-  const error = Object.assign(new Error("the try of this step has ended"), { code: "E-cancelled" });
+  const error = cancellation("the try of this step has ended");
   for (const request of current.waiting.slice()) cutOff(request.listener!, error);
 }
 
