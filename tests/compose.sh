@@ -39,9 +39,9 @@ work=$(mktemp -d)
 log() { printf '%s compose: %s\n' "$(date +%T)" "$*"; }
 
 fail() {
-  log "FAILED: $*"
   compose ps -a || true
   compose logs --no-color --tail 60 nats troupe || true
+  log "FAILED: $*"
   exit 1
 }
 

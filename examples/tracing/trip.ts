@@ -4,6 +4,8 @@
 
 import { FinalError, actor, instanceKey, remote, saga, sleep, step, until, workflow } from "troupe";
 
+const BUSY = "the bank is busy";
+
 export const Airline = actor(class {
   seats = 0;
 
@@ -19,9 +21,12 @@ export const Airline = actor(class {
 });
 
 export const Bank = actor(class {
-  /** Takes longer than the first try of its step waits. The next try waits for the same call, and does not charge again. */
+  attempts = 0;
+
   async charge(): Promise<void> {
-    await sleep("3s");
+    this.attempts++;
+    await sleep("300ms");
+    if (this.attempts === 1) throw new Error(BUSY);
   }
 
   async refund(): Promise<void> {
@@ -55,7 +60,12 @@ export const Trip = workflow(async (): Promise<void> => {
   const bank = remote(Bank, instanceKey());
   await saga(async () => {
     await step("book flight", () => airline.book(), { undo: () => airline.release() });
-    await step("charge", () => bank.charge(), { undo: () => bank.refund(), timeout: "2s", retry: { backoff: "500ms" } });
+    await step("charge", () => bank.charge(), {
+      undo: () => bank.refund(),
+      // The error of a worker is otherwise a refusal.
+      classify: error => ((error as Error).message === BUSY ? "transient" : undefined),
+      retry: { backoff: "500ms" },
+    });
     await step("confirm", () => remote(Traveller, instanceKey()).ask());
     await step("book hotel", () => remote(Hotel, "central").book());
   });

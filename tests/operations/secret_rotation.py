@@ -80,7 +80,8 @@ def drill(options: argparse.Namespace, testbed: Testbed) -> None:
     rotate(keys[0])
     until("the rules", lambda: all("access rules reloaded" in node.log.read_text() for node in cluster.nodes))
     variables = {"VENDOR": f"http://{host}", "KEY": {"secret": "vendor"}}
-    (testbed.directory / "troupe.project.json").write_text(json.dumps({"edition": 3, "variables": variables}))
+    manifest = {"edition": 3, "retries": "requests", "variables": variables}
+    (testbed.directory / "troupe.project.json").write_text(json.dumps(manifest))
     (testbed.directory / "call.js").write_text(WORKER)
     cluster.command("deploy", testbed.directory / "call.js")
     is_done = threading.Event()

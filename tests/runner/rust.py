@@ -87,7 +87,7 @@ PATTERNS = {
         "compiler/unit tests::resume::",
         "language::snapshots::",
         "tracing_changes_no_result",
-        # The generated programs of editions 1 and 2.
+        # The generated programs of earlier editions and retry rules.
         "tests/suites side_effects::",
         "payments::edition_",
         "no_run_of_an_earlier_edition_moves_wrongly",

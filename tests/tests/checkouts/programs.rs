@@ -1,4 +1,5 @@
-//! Shares large decoded programs between shards, as a node does. Decoding them after every crash would dominate a run.
+//! Compiles the simulations' programs, and shares large decoded ones between shards, as a node does. Decoding them after
+//! every crash would dominate a run.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -13,6 +14,19 @@ use cluster::store::StateRead;
 const SHARED_BYTES_MIN: usize = 64 << 10;
 
 static DECODED: Mutex<BTreeMap<Vec<u8>, Arc<vm::Program>>> = Mutex::new(BTreeMap::new());
+
+/// A script with this line has no manifest, and so retries the functions of its steps.
+pub(crate) const WITHOUT_MANIFEST: &str = "\n// No manifest\n";
+
+pub(crate) fn compile(name: &str, script: &str) -> vm::Program {
+    let manifest = (!script.contains(WITHOUT_MANIFEST)).then_some(tests::MANIFEST);
+    let files = manifest.into_iter().chain([(name, script)]);
+    let files = BTreeMap::from_iter(files.map(|(name, text)| (name.to_owned(), text.to_owned())));
+    let compiled = compiler::compile_files(name, &files, &vm::BuildLimits::default());
+    compiled
+        .unwrap_or_else(|rejected| panic!("{:?}", rejected.diagnostics))
+        .program
+}
 
 fn decode(bytes: &[u8]) -> Result<Arc<vm::Program>, String> {
     if let Some(program) = DECODED.lock().unwrap().get(bytes) {

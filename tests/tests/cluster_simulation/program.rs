@@ -90,9 +90,7 @@ export const Ledger = actor(class {
 "#;
 
 pub(crate) fn compile(script: &str) -> vm::Program {
-    let source = vm::Source::new("tally.js", script);
-    let compiled = compiler::compile(&source, &vm::BuildLimits::default());
-    compiled.expect("the script compiles").program
+    programs::compile("tally.js", script)
 }
 
 /// Returns the bytes of a program and its exported names.

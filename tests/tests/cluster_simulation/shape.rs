@@ -51,6 +51,8 @@ pub(crate) struct Shape {
     is_parallel: bool,
     /// Whether the run has the workflows and actors of edition 3, instead of workers of the earlier editions.
     pub(crate) has_checkouts: bool,
+    /// Whether their steps follow the rules of programs without `"retries": "requests"`.
+    pub(crate) retries_functions: bool,
     pub(crate) opening: Option<Opening>,
     pub(crate) ending: Ending,
     pub(crate) bug: Bug,
@@ -76,6 +78,7 @@ impl Shape {
             command_instructions: [SMALL_BUDGET, SMALL_BUDGET, LARGE_BUDGET][random.below(3)],
             is_parallel: seed % 2 == 1 && bug == Bug::None,
             has_checkouts: false,
+            retries_functions: seed % 5 == 1,
             bug,
         };
         shape.fit_opening();
@@ -147,6 +150,7 @@ impl Shape {
             command_instructions: SMALL_BUDGET,
             is_parallel: false,
             has_checkouts: false,
+            retries_functions: false,
             opening: None,
             ending: Ending::None,
             bug: Bug::None,

@@ -425,7 +425,17 @@ impl World {
     fn deploy(&mut self) {
         let (has_mail, semantics) = (self.mail.is_some(), self.shape.semantics);
         let script = if self.shape.has_checkouts {
-            [checkouts::SCRIPT, market::CLIENT, self.script].concat()
+            let rules = self
+                .shape
+                .retries_functions
+                .then_some(checkouts::programs::WITHOUT_MANIFEST);
+            [
+                checkouts::SCRIPT,
+                market::CLIENT,
+                self.script,
+                rules.unwrap_or_default(),
+            ]
+            .concat()
         } else if has_mail {
             [self.script, mail::SCRIPT].concat()
         } else {

@@ -158,6 +158,11 @@ fn check_moves(forms: &[Form], default_cases: u64) {
     let count = |label: &str| counts.get(label).copied().unwrap_or(0);
     assert_eq!(count("wrong"), 0);
     let with_flags = count("refactoring: Refused") + count("refactoring: Accepted");
+    // The runs of a seed share their edits, so the few new seeds of a short time give no rate.
+    let is_small_sample = setting("TROUPE_TEST_SECONDS").is_some() && count("runs") < 1000;
+    if is_small_sample {
+        return;
+    }
     assert!(
         with_flags * 19 <= count("refactoring: Silent"),
         "{counts:?}"

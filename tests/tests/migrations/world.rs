@@ -84,6 +84,8 @@ pub(crate) struct Order {
 }
 
 pub(crate) struct World {
+    /// The number of deploys before the manifest gets `"retries": "requests"`.
+    deploys_without_resends: usize,
     form: Form,
     random: Random,
     sandbox: Sandbox<Bank>,
@@ -165,6 +167,7 @@ fn check_move(
 impl World {
     pub(crate) fn run(seed: u64, form: Form) -> World {
         let mut world = World {
+            deploys_without_resends: [0, usize::MAX, 1][(seed % 3) as usize],
             form,
             random: Random(seed),
             sandbox: Sandbox::empty(
@@ -212,7 +215,11 @@ impl World {
             ("parts.ts", parts),
             ("node_modules/each/index.js", PACKAGE.to_owned()),
         ];
-        let files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text)));
+        let mut files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text)));
+        if self.programs.len() >= self.deploys_without_resends {
+            let (name, text) = tests::MANIFEST;
+            files.insert(name.to_owned(), text.to_owned());
+        }
         let compiled = compiler::compile_files("order.ts", &files, &BuildLimits::default());
         let program = compiled
             .unwrap_or_else(|error| panic!("{files:?}\n{:?}", error.diagnostics))

@@ -35,7 +35,7 @@ export const ActorTill = actor(class {
 /// The programs of the even and of the odd deployment versions.
 static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
     let script = [checkouts::SCRIPT, SCRIPT].concat();
-    [0, 1].map(|number| compile(checkouts::release(&script, number)))
+    [0, 1].map(|number| compile(&checkouts::release(&script, number)))
 });
 
 /// The commands that move the actors to each of the programs.

@@ -60,7 +60,7 @@ export const ClassTill = act(class {
 }, { key, labels, restart });
 "#;
 
-static ASYNC_PROGRAM: LazyLock<vm::Program> = LazyLock::new(|| compile(ASYNC_SCRIPT.to_owned()));
+static ASYNC_PROGRAM: LazyLock<vm::Program> = LazyLock::new(|| compile(ASYNC_SCRIPT));
 
 /// The script. Payments that trigger `fail` have the amount 0, because `fail` does not roll back state changes.
 const SCRIPT: &str = r#"
@@ -119,13 +119,11 @@ static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
     let first = SCRIPT.replace("ACCOUNTS", &keys.join(", "));
     let more = "m => sequence(() => [\n    whenState(readState(m, m => m.never), fail(\"never\")),";
     let second = first.replace("m => sequence(() => [", more);
-    [first, second].map(compile)
+    [first, second].map(|script| compile(&script))
 });
 
-pub(crate) fn compile(script: String) -> vm::Program {
-    let source = vm::Source::new("till.js", script);
-    let compiled = compiler::compile(&source, &vm::BuildLimits::default());
-    compiled.expect("the script compiles").program
+pub(crate) fn compile(script: &str) -> vm::Program {
+    programs::compile("till.js", script)
 }
 
 pub(crate) fn id(program: &vm::Program) -> ProgramId {

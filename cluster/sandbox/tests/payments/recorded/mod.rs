@@ -115,7 +115,21 @@ fn describe(world: &World, at: usize) -> String {
 }
 
 #[test]
-fn edition_3_pays_as_intended() {
+fn resent_requests_pay_as_intended() {
+    check(["requests", "requests"]);
+}
+
+#[test]
+fn edition_3_pays_as_intended_with_retried_functions() {
+    check(["functions", "functions"]);
+}
+
+#[test]
+fn edition_3_pays_as_intended_when_a_deploy_changes_the_rules() {
+    check(["functions", "requests"]);
+}
+
+fn check(retries: [&str; 2]) {
     let programs = setting("TROUPE_TEST_CASES").unwrap_or(150);
     let (mut counts, mut examples) = (
         BTreeMap::<Verdict, u64>::new(),
@@ -123,7 +137,7 @@ fn edition_3_pays_as_intended() {
     );
     let (mut correct, mut needless, mut suspended, mut migrated) = (0, 0, 0, [0; 2]);
     for seed in budget::seeds(programs.div_ceil(PROGRAMS_PER_SEED)) {
-        let world = World::run(seed, PROGRAMS_PER_SEED);
+        let world = World::run(seed, PROGRAMS_PER_SEED, retries);
         migrated = [0, 1].map(|at| migrated[at] + world.migrated[at]);
         for (at, order) in world.orders.iter().enumerate() {
             let verdict = judge(&world, at, order);

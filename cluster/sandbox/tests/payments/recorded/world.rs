@@ -48,8 +48,10 @@ pub(super) struct World {
     pub migrated: [u64; 2],
 }
 
-fn compile(text: &str) -> Program {
+fn compile(text: &str, retries: &str) -> Program {
+    let manifest = json!({ "edition": 3, "retries": retries }).to_string();
     let files = [
+        ("troupe.project.json", manifest.as_str()),
         ("orders.js", text),
         ("parts.js", include_str!("parts.js")),
         (
@@ -101,7 +103,8 @@ fn schedule(random: &mut Random, orders: &[Order]) -> Vec<(u64, Action)> {
 }
 
 impl World {
-    pub(super) fn run(seed: u64, count: u64) -> World {
+    /// `retries` has the rules of the script and of its fix.
+    pub(super) fn run(seed: u64, count: u64, retries: [&str; 2]) -> World {
         let mut random = Random(seed);
         let orders: Vec<Order> = (1..=count)
             .map(|number| generate::order(&mut random, number))
@@ -123,8 +126,8 @@ impl World {
         let mut world = World {
             sandbox: Sandbox::empty(settings, bank).unwrap(),
             programs: [
-                compile(&script),
-                compile(&fixed.replace("=> {", "=> { String();")),
+                compile(&script, retries[0]),
+                compile(&fixed.replace("=> {", "=> { String();"), retries[1]),
             ],
             orders,
             backup: None,

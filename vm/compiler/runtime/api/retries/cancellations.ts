@@ -20,8 +20,8 @@ export function noteCancelled({ current }: Listener, request: Request): void {
 }
 
 /** Returns the cancelled writes that a new request of the same try may repeat. */
-export function cancelledLike({ current, outgoing }: Listener): Request[] {
-  return current?.cancelled?.filter(it => it.kind === outgoing.kind && !it.listener) ?? [];
+export function cancelledLike({ current, outlived, outgoing }: Listener): Request[] {
+  return [...(current?.cancelled ?? []), ...(outlived?.cancelled ?? [])].filter(it => it.kind === outgoing.kind && !it.listener);
 }
 
 function isRetryOf(request: Request, outgoing: Outgoing): boolean {

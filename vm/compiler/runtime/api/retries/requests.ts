@@ -65,7 +65,7 @@ function givenUp({ frame }: Task, { current, outlived, outgoing }: Listener): Re
     !listener && state.is !== "open" && (state.is === "unsent" || Date.now() - state.since >= KEY_LIFETIME);
   const unanswered = frame.unanswered ?? [];
   for (const over of withoutNew(unanswered).filter(isOver)) remove(unanswered, over);
-  return [...own, ...withoutNew(unanswered)].filter(isGivenUp);
+  return [...own, ...(outlived?.missed ?? []), ...withoutNew(unanswered)].filter(isGivenUp);
 }
 
 function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | undefined {
@@ -131,12 +131,12 @@ async function repeatRecorded(listener: Listener, request: Request, draws: Draws
 }
 
 async function continueOwnRetry(listener: Listener, request: Request): Promise<void> {
-  remove(listener.current?.missed, request);
-  remove(listener.current?.cancelled, request);
-  if (listener.current) {
-    remove(request.step.caller.frame.unanswered, request);
-    if (!request.isRead) (listener.current.retried ??= []).push(request);
+  for (const owner of [listener.current, listener.outlived]) {
+    remove(owner?.missed, request);
+    remove(owner?.cancelled, request);
+    if (owner && !request.isRead) (owner.retried ??= []).push(request);
   }
+  if (listener.current) remove(request.step.caller.frame.unanswered, request);
   timeOut(request);
   attach(listener, request);
   // `fetch` expects the parts of a response after its call has returned.
