@@ -90,6 +90,7 @@ PATTERNS = {
         # The generated programs of earlier editions and retry rules.
         "tests/suites side_effects::",
         "payments::edition_",
+        "payments::recorded::edition_",
         "no_run_of_an_earlier_edition_moves_wrongly",
         # These test the oracles and generators of other tests.
         "simulation::runs_apply_every_kind_of_command",

@@ -164,3 +164,21 @@ export const Vouchers = workflow(amounts => {
     for (; issued < amounts.length; issued++) await post("vouchers", { cents: amounts[issued] }, soon());
   });
 });
+
+export const Queued = workflow(() => {
+  const tasks = [];
+  const startNext = () => {
+    tasks.shift();
+    tasks[0]?.();
+  };
+  const enqueue = task => new Promise((resolve, reject) => {
+    if (tasks.push(() => task().then(resolve, reject).finally(startNext)) === 1) tasks[0]();
+  });
+  const guests = ["ann"];
+  return Promise.allSettled([
+    step("charge", () => enqueue(() => post("charges"))),
+    step("invite", async () => {
+      for (const guest of guests.splice(0)) await enqueue(() => post("mails", { guest }));
+    }),
+  ]);
+});

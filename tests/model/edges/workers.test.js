@@ -6,7 +6,7 @@ import { Extract as Fixed } from "./extract-fixed.js";
 import { Extract } from "./extract.js";
 import {
   Account, Batch, Deadline, Escalation, Fallback, Fan, Hedged, Instalments, Mirrors, Neighbours, NodeUpload, Numbered, Order, Parent,
-  Persistent, Racing, Refreshing, Seat, ServiceOrder, SharedToken, Single, SlowRead, Stream, Unconfigured, Upload, Vouchers, Watchdog,
+  Persistent, Queued, Racing, Refreshing, Seat, ServiceOrder, SharedToken, Single, SlowRead, Stream, Unconfigured, Upload, Vouchers, Watchdog,
 } from "./workers.js";
 
 const OK = { status: 200, body: "{}" };
@@ -87,6 +87,11 @@ describe("no work is lost", () => {
   test("without a report if a rerun skips one of several equal writes", async () => {
     const { worker } = await run(Vouchers, [5, 5, 5], [200, SILENT]);
     expect(worker.unresolved).toEqual([expect.stringContaining("equal writes")]);
+  });
+
+  test("without a report if another step's refusal cancels a queued task, which a rerun forgets", async () => {
+    const { worker } = await run(Queued, undefined, [402]);
+    expect(worker.unresolved).toContainEqual(expect.stringContaining("its work was cancelled"));
   });
 
   test("if a `catch` has reversed a recorded write", async () => {

@@ -30,6 +30,8 @@ export interface Journal {
   renewals?: Freshness[];
   /** The write at which the runtime has ended a try without sending it, until the function makes one of its kind again. */
   withheld?: { kind: string; quote: string };
+  /** Whether a try has failed because the end of another step has cancelled its task in a shared queue. */
+  hasCancelledTask?: boolean;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
 }

@@ -10,7 +10,7 @@ import { scheduler } from "../tasks.ts";
 import { issuerOf } from "./credentials.ts";
 import { mayHaveActed, newJournal } from "./journal.ts";
 import type { Journal, Request } from "./records.ts";
-import { noteEnd, noteStart } from "./sharing.ts";
+import { QUEUE_ADVICE, noteEnd, noteStart } from "./sharing.ts";
 import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
 import { runTries } from "./tries.ts";
@@ -54,6 +54,9 @@ function complete(step: Step, journal: Journal, value: unknown): void {
     const isDone = hasSucceeded(request);
     hasEffect ||= isDone || request.listener !== undefined;
     if (!isDone || journal.tries > 1) checkWrite(step, journal, request);
+  }
+  if (journal.hasCancelledTask && journal.requests.length === 0) {
+    scheduler("report", "ambiguous", labelOf(step), `its work was cancelled, and it has run again without a request (${QUEUE_ADVICE})`);
   }
   if (journal.steps) abandonInner(journal);
   endUse(step, hasWrites || journal.steps !== undefined);

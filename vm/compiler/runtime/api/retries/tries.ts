@@ -154,7 +154,11 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
   const isResumed = current.resumes !== resumes;
   if (verdict === "bug" && !isResumed) throw mark(error, verdict, frame);
-  if (isCancellation(error) && elsewhere.cutOff) addStray(elsewhere.cutOff);
+  // An SDK wraps the error of `fetch`.
+  if (isCancellation(error) || isCancellation((error as Error | undefined)?.cause)) {
+    journal.hasCancelledTask = true;
+    if (elsewhere.cutOff) addStray(elsewhere.cutOff);
+  }
   noteRetry(current);
   const request = verdict === "declined" ? current.last : (transientRequest(current) ?? current.waiting.find(isInDoubt) ?? current.waiting[0]);
   dismiss(error);
