@@ -159,7 +159,7 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
   const retried = findOwnRetry(listener, [...candidates, ...cancelledLike(listener)]);
   if (retried) return await continueOwnRetry(listener, retried);
   if (findOwnRetry(listener, (listener.outlived ?? current)?.retried ?? [])) {
-    // An SDK that has lost a race goes on retrying, although the script's own retry has taken over its request.
+    // An SDK that has lost a race continues to retry, although the script's own retry has taken over its request.
     await quiescence();
     if (hasLostRace(listener)) throw cancellation("the script has retried this request itself");
   }
