@@ -3,10 +3,13 @@
 //! The hashed bytes are fixed, so all nodes and versions agree. Instances with the same key or key group share a shard,
 //! regardless of their worker.
 
+mod aliases;
+
 use transport::{Address, ShardId};
 use vm::worker::LIMITER_PREFIX;
 
 use crate::hash;
+pub use aliases::Aliases;
 
 /// The key of the single instance of a worker without the `key` option.
 pub(crate) const DEFAULT_KEY: &str = "default";

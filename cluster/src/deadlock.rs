@@ -1,8 +1,9 @@
 //! Detects runs that wait for each other through calls, children, or the slots of a `limit`.
 //!
-//! Nothing is computed while workers run. When a client inspects an instance, the gateway drives a [`Search`], which
-//! reads the nodes of the wait-for graph from the shards one by one.
+//! No turn searches. A gateway drives a [`Search`], which reads the nodes of the wait-for graph from the shards one by
+//! one. The vertices of that graph are the strands of each node (see [`vm::waiting::Strand`]).
 
+mod cycle;
 mod reading;
 mod search;
 
@@ -10,8 +11,9 @@ use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId};
 use vm::CallId;
 
+pub use cycle::{Deadlock, Remedy};
 pub use reading::read;
-pub use search::{Deadlock, Search, Step};
+pub use search::{Search, Step};
 
 /// A node of the wait-for graph.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -32,24 +34,51 @@ impl Node {
     }
 }
 
-/// A run that only a reply can resume, or a limiter whose slots are all in use.
+/// The strand on which the end of a run depends, and the only strand of a limiter.
+const MAIN: usize = 0;
+
+/// A run with a strand that only other runs can continue, or a limiter whose slots are all in use.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Blocked {
-    /// The run's step, which shows whether it advanced between two reads.
-    step: u64,
     /// The story (the id of the originating request) of the run's last input; `None` for a limiter.
     story: Option<MessageId>,
-    /// The things that the node waits for. The node is unblocked as soon as any one of them can make progress.
-    waits: Vec<Wait>,
-    /// The calls that a run has received and not answered.
-    unanswered: Vec<CallId>,
+    /// The waits of each strand. It can continue if it has none, or as soon as any one of them ends.
+    strands: Vec<Vec<Wait>>,
+    /// The calls that have reached the run, and have no answer.
+    unanswered: Vec<Unanswered>,
+    /// The position from which the mailbox has not been read.
+    unread: Option<u64>,
     /// Nodes to search for the receiver of a call. A run queued at a limiter is listed with its story id.
     neighbours: Vec<(Node, Option<MessageId>)>,
+    /// Whether the run has been reported as deadlocked.
+    is_reported: bool,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Unanswered {
+    call: CallId,
+    /// The strand for which the call waits.
+    strand: usize,
+    /// Its position in the mailbox, unless the run has received it.
+    position: Option<u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Wait {
+    /// The end of a run, or a slot of a limiter.
     For(Node),
-    /// A reply to this call. Callers do not store the callee, so the search looks for a run that holds the call.
-    Call(CallId),
+    /// A reply to this call. If the caller does not know the callee, the search looks for a run that holds the call.
+    Call(CallId, Option<Node>),
+}
+
+/// A node and one of its strands.
+type Vertex = (Node, usize);
+
+/// A wait whose target is known.
+#[derive(Clone, Debug)]
+struct Edge {
+    wait: Wait,
+    to: Vertex,
+    /// The position of the call in the target's mailbox.
+    position: Option<u64>,
 }

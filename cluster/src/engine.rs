@@ -45,6 +45,9 @@ pub trait Program: Send + Sync {
     /// Returns whether the program uses standard JavaScript, which needs semantics version 4.
     fn is_standard(&self) -> bool;
 
+    /// Returns the calls that a worker accepts, if it is a class of edition 3.
+    fn interface(&self, worker: &str) -> Option<&vm::methods::Interface>;
+
     /// Returns the program's edition.
     fn edition(&self) -> vm::Edition;
 
@@ -77,6 +80,11 @@ pub trait Program: Send + Sync {
         limits: &Limits,
         semantics: Semantics,
     ) -> bool;
+
+    /// Returns the names of a renamed worker after its first.
+    fn later_names(&self, _worker: &str) -> &[String] {
+        &[]
+    }
 
     /// Returns the worker's schedule.
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule>;
@@ -118,6 +126,8 @@ pub struct MigratedRun {
     pub spans: Vec<EndedSpan>,
     /// Whether the migration converted a `withState` value to another version.
     pub is_converted: bool,
+    /// The lines for the log of the step.
+    pub notes: Vec<String>,
     /// Instructions executed.
     pub instructions: u64,
 }

@@ -107,6 +107,16 @@ pub(crate) const TRACING: [u8; 2] = [SEMANTICS, 1];
 pub(crate) const TIME_ZONES: [u8; 2] = [SEMANTICS, 2];
 /// The record from which the salts of idempotency keys derive.
 pub(crate) const KEY_SALTS: [u8; 2] = [SEMANTICS, 3];
+/// The replaced signatures of each method.
+pub(crate) const SIGNATURES: [u8; 2] = [SEMANTICS, b's'];
+/// The version of the activation that first deployed each program.
+pub(crate) const FIRST_VERSIONS: [u8; 2] = [SEMANTICS, b'v'];
+
+/// The aliases of renamed workers, and the undeployed actors whose schedules are held.
+pub(crate) const NAME_CHANGES: [u8; 2] = [META, NAME];
+
+/// The number of dead letters that were removed out of order.
+pub(crate) const DEAD_LETTER_GAPS: [u8; 2] = [META, DEAD_LETTER];
 
 /// The end of a group's range, stored with its first shard once the group has split.
 pub(crate) const GROUP_END: [u8; 1] = [b'0'];
@@ -125,7 +135,10 @@ pub(crate) const SYSTEM_FOUNDING: u8 = b'$';
 pub(crate) const SYSTEM_PAUSE: u8 = b'%';
 pub(crate) const SYSTEM_TIME_ZONES: u8 = b'(';
 pub(crate) const SYSTEM_SECRETS: u8 = b')';
+pub(crate) const SYSTEM_RENAMES: u8 = b'=';
 pub(crate) const SYSTEM_WEBHOOK: u8 = b'*';
+pub(crate) const SYSTEM_RELEASE: u8 = b'<';
+pub(crate) const SYSTEM_ROLLOUT: u8 = b'>';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {
@@ -258,6 +271,11 @@ pub(crate) fn pending_migration(namespace: &Namespace, name: &str) -> Vec<u8> {
         .namespace(namespace)
         .text(name)
         .0
+}
+
+/// The key of the routes along which the instances of an actor follow deploys.
+pub(crate) fn routes(namespace: &Namespace, name: &str) -> Vec<u8> {
+    Key(pending_migration(namespace, name)).bytes(&[0]).0
 }
 
 /// The key of the turn limits in effect from a given time.
@@ -416,6 +434,11 @@ pub(crate) fn delayed(address: &Address, number: u64) -> Vec<u8> {
 /// The prefix of an instance's keys in the families [`EARLY`] and [`STEP_RESULT`].
 pub(crate) fn of_instance(family: u8, address: &Address) -> Vec<u8> {
     Key::new(family).address(address).bytes(&[0, 0]).0
+}
+
+/// The prefix of the keys of all instances of a worker, in a family whose keys start with an address.
+pub(crate) fn of_worker(family: u8, name: &Address) -> Vec<u8> {
+    Key::new(family).address(&name.without_key()).0
 }
 
 /// The prefix of the early messages to an instance, or to all instances of a name.
@@ -678,6 +701,15 @@ pub(crate) fn system_name(namespace: &Namespace, name: &str) -> Vec<u8> {
 
 pub(crate) fn system_webhook(namespace: &Namespace, name: &str) -> Vec<u8> {
     Key::new(SYSTEM_WEBHOOK).namespace(namespace).text(name).0
+}
+
+pub(crate) fn system_release(namespace: &Namespace, project: &str, number: u64) -> Vec<u8> {
+    let project = Key::new(SYSTEM_RELEASE).namespace(namespace).text(project);
+    project.number(number).0
+}
+
+pub(crate) fn system_rollout(version: u64) -> Vec<u8> {
+    Key::new(SYSTEM_ROLLOUT).number(version).0
 }
 
 pub(crate) fn system_origin(namespace: &Namespace, name: &str) -> Vec<u8> {

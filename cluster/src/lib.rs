@@ -29,7 +29,7 @@ pub mod store;
 pub mod system;
 mod wording;
 
-pub use address::{is_limiter, shard_of};
+pub use address::{Aliases, is_limiter, shard_of};
 pub use builtin::BuiltIn;
 pub use entries::action::{Action, Applied};
 pub use entries::command::Command;

@@ -4,9 +4,12 @@
 
 mod permit;
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
+use vm::methods::{Interface, Signature, call_in};
 use vm::spans::SpanContext;
 use vm::{CallId, Cause, Intent, KeySalt, Renewal};
 
@@ -52,6 +55,20 @@ struct Lineage {
     /// In the `config` of a run, the salt of its keys. It also has its own mark.
     #[serde(skip)]
     key_salt: Option<KeySalt>,
+    /// In the `config` and the requests of a child, the [`Caller::group`] of its parent. It also has its own mark.
+    #[serde(skip)]
+    tenant: Option<u64>,
+    /// Set in the call of a method. It also has its own mark.
+    #[serde(skip)]
+    method: Option<MethodCall>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct MethodCall {
+    /// The [`Signature::text`] for which the call was written.
+    signature: Arc<str>,
+    /// While the call is returned to its caller, the reason.
+    returned: Option<Box<str>>,
 }
 
 /// Precedes the lineage in a stored body. No encoded value starts with it.
@@ -60,6 +77,10 @@ const LINEAGE_MARK: [u8; 2] = [0xff, 0];
 const SPAN_MARK: [u8; 2] = [0xff, 1];
 /// Precedes the salt in a stored body. The span and the rest of the lineage follow it.
 const SALT_MARK: [u8; 2] = [0xff, 2];
+/// Precedes the tenant in a stored body. The marks above follow it.
+const TENANT_MARK: [u8; 2] = [0xff, b't'];
+/// Precedes the [`MethodCall`] in a stored body. All other marks follow it.
+const METHOD_MARK: [u8; 2] = [0xff, b'm'];
 
 impl Body {
     /// Wraps bytes without validating them.
@@ -105,13 +126,18 @@ impl Body {
     #[must_use]
     pub fn with_cause(mut self, cause: Option<Cause>) -> Body {
         let span = self.span();
-        self.lineage = (cause.is_some() || span.is_some()).then(|| {
-            Box::new(Lineage {
-                cause,
-                span,
-                ..Lineage::default()
-            })
-        });
+        let tenant = self.tenant();
+        let method = self.lineage.take().and_then(|it| it.method);
+        self.lineage = (method.is_some() || cause.is_some() || span.is_some() || tenant.is_some())
+            .then(|| {
+                Box::new(Lineage {
+                    cause,
+                    span,
+                    tenant,
+                    method,
+                    ..Lineage::default()
+                })
+            });
         self
     }
 
@@ -161,6 +187,62 @@ impl Body {
         self.lineage.as_ref()?.key_salt
     }
 
+    pub(crate) fn with_tenant(mut self, tenant: Option<u64>) -> Body {
+        if tenant.is_some() || self.lineage.is_some() {
+            self.lineage.get_or_insert_default().tenant = tenant;
+        }
+        self
+    }
+
+    pub(crate) fn tenant(&self) -> Option<u64> {
+        self.lineage.as_ref()?.tenant
+    }
+
+    /// Returns the bytes with which the stored body begins if it has a tenant.
+    pub(crate) fn stored_tenant(&self) -> Vec<u8> {
+        let encode = |tenant: u64| [&TENANT_MARK[..], &tenant.to_le_bytes()[..]].concat();
+        self.tenant().map(encode).unwrap_or_default()
+    }
+
+    /// Records the signature for which a call was written, if it is known.
+    pub(crate) fn sign(&mut self, signature: Option<&Signature>) {
+        if let Some(signature) = signature {
+            self.lineage.get_or_insert_default().method = Some(MethodCall {
+                signature: Arc::clone(signature.text()),
+                returned: None,
+            });
+        }
+    }
+
+    /// Signs a call for one of these methods. It keeps the decoded value for the turn.
+    pub(crate) fn sign_for(&mut self, interface: &Interface) {
+        self.data = self.data().ok();
+        if let Some((method, Some(_))) = self.data.as_ref().and_then(call_in) {
+            self.sign(interface.method(&method));
+        }
+    }
+
+    pub(crate) fn signature(&self) -> Option<&str> {
+        Some(&self.lineage.as_ref()?.method.as_ref()?.signature)
+    }
+
+    /// Returns why the receiver of a signed call has returned it.
+    pub(crate) fn returned(&self) -> Option<&str> {
+        self.lineage.as_ref()?.method.as_ref()?.returned.as_deref()
+    }
+
+    pub(crate) fn set_returned(&mut self, reason: Option<String>) {
+        if let Some(method) = self.lineage.as_mut().and_then(|it| it.method.as_mut()) {
+            method.returned = reason.map(String::into_boxed_str);
+        }
+    }
+
+    /// Replaces the value, and keeps the lineage.
+    pub(crate) fn set_data(&mut self, data: vm::Data) {
+        self.bytes = Bytes::from(data.encode());
+        self.data = Some(data);
+    }
+
     /// Returns the encoded bytes.
     #[must_use]
     pub const fn bytes(&self) -> &Bytes {
@@ -181,7 +263,11 @@ impl Body {
 
     /// Returns the body as a service gets it.
     pub(crate) fn to_plain(&self) -> Body {
-        let plain = |data: vm::Data| Body::from_data(data.to_plain()).with_span(self.span());
+        let plain = |data: vm::Data| {
+            Body::from_data(data.to_plain())
+                .with_span(self.span())
+                .with_tenant(self.tenant())
+        };
         self.tagged().map_or_else(|| self.clone(), plain)
     }
 
@@ -204,7 +290,7 @@ pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
     let mut fields = vm::data::PropertyTable::default();
     fields.insert("name".into(), vm::Data::from(error.kind.name()));
     fields.insert("message".into(), vm::Data::from(""));
-    for (name, value) in error.properties().iter() {
+    for (name, value) in vm::ErrorOrigin::own_fields(&error).iter() {
         fields.insert(name.clone(), value.clone());
     }
     // For callers in scripts, `value` repeats the other properties.
@@ -221,6 +307,26 @@ pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Body {
+        let marked = bytes.strip_prefix(&METHOD_MARK);
+        let Some(Ok((method, rest))) = marked.map(postcard::take_from_bytes::<MethodCall>) else {
+            return Body::with_stored_tenant(bytes);
+        };
+        let mut body = Body::with_stored_tenant(bytes.slice_ref(rest));
+        body.lineage.get_or_insert_default().method = Some(method);
+        body
+    }
+}
+
+impl Body {
+    fn with_stored_tenant(bytes: Bytes) -> Body {
+        let marked = bytes.strip_prefix(&TENANT_MARK);
+        let Some((tenant, rest)) = marked.and_then(<[u8]>::split_first_chunk::<8>) else {
+            return Body::with_stored_salt(bytes);
+        };
+        Body::with_stored_salt(bytes.slice_ref(rest)).with_tenant(Some(u64::from_le_bytes(*tenant)))
+    }
+
+    fn with_stored_salt(bytes: Bytes) -> Body {
         let salted = bytes.strip_prefix(&SALT_MARK);
         let Some(Ok((salt, rest))) = salted.map(postcard::take_from_bytes) else {
             return Body::with_stored_span(bytes);
@@ -229,9 +335,7 @@ impl From<Bytes> for Body {
         body.set_key_salt(salt);
         body
     }
-}
 
-impl Body {
     fn with_stored_span(bytes: Bytes) -> Body {
         match bytes
             .strip_prefix(&SPAN_MARK)
@@ -264,6 +368,11 @@ impl Serialize for Body {
             return serializer.serialize_bytes(&self.bytes);
         };
         let mut bytes = Vec::with_capacity(64 + self.bytes.len());
+        if let Some(method) = &lineage.method {
+            bytes = postcard::to_extend(&(METHOD_MARK, method), bytes)
+                .map_err(serde::ser::Error::custom)?;
+        }
+        bytes.extend_from_slice(&self.stored_tenant());
         if let Some(salt) = lineage.key_salt {
             bytes = postcard::to_extend(&(SALT_MARK, salt), bytes)
                 .map_err(serde::ser::Error::custom)?;

@@ -2,6 +2,8 @@
 
 pub(crate) mod storage;
 
+use std::collections::BTreeMap;
+
 use crate::codes;
 use crate::engine::script;
 use crate::entries::outcome::Rejection;
@@ -17,6 +19,8 @@ pub(crate) struct Inspected {
     pub workers: Vec<String>,
     /// The bus subscriptions of the exported workers.
     pub subscriptions: Vec<(String, Subscription)>,
+    /// The later names of the exported workers that were renamed.
+    pub later_names: BTreeMap<String, Vec<String>>,
 }
 
 /// Rejects a program under a semantics version that cannot run it. A node of an earlier release could not read
@@ -71,6 +75,30 @@ fn check_timeout_options(program: &vm::Program, semantics: Semantics) -> Result<
     ))
 }
 
+/// Returns the later names of the renamed workers. Nodes of an earlier release cannot decode them.
+fn later_names(
+    program: &vm::Program,
+    semantics: Semantics,
+) -> Result<BTreeMap<String, Vec<String>>, Rejection> {
+    let mut all = BTreeMap::new();
+    for worker in program.workers() {
+        let Some(names) = worker.later_names() else {
+            continue;
+        };
+        if !semantics.renames_workers() {
+            let message = format!(
+                "the option `formerNames` needs semantics version 7, but version {semantics} is active; finish the \
+                 upgrade of all nodes and deploy again"
+            );
+            return Err(Rejection::new(codes::SEMANTICS, message));
+        }
+        if worker.exported && !names.is_empty() {
+            all.insert(worker.name.clone(), names.to_vec());
+        }
+    }
+    Ok(all)
+}
+
 /// Verifies an encoded program and extracts its metadata.
 pub(crate) fn inspect(bytes: &[u8], semantics: Semantics) -> Result<Inspected, Rejection> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
@@ -103,6 +131,7 @@ pub(crate) fn inspect(bytes: &[u8], semantics: Semantics) -> Result<Inspected, R
                 id,
                 workers: exported().map(|worker| worker.name.clone()).collect(),
                 subscriptions: exported().filter_map(subscription).collect(),
+                later_names: later_names(&program, semantics)?,
             })
         }
         Err(reason) => Err(invalid(&reason)),

@@ -3,6 +3,7 @@
 //! Each read sees only whole committed units, and pages are bounded. For linearizability, the caller must first wait
 //! for a read index.
 
+pub mod callers;
 pub mod calls;
 mod channels;
 mod dead_letters;
@@ -16,17 +17,21 @@ pub mod listing;
 mod mailbox;
 mod messages;
 mod migration;
+mod names;
 mod output;
 pub mod overview;
 mod past_settings;
 mod pending_work;
 mod programs;
 pub(crate) mod receipts;
+mod routes;
 mod schedules;
 mod services;
 mod settings;
+pub mod signatures;
 mod sources;
 mod step_times;
+pub mod waits;
 
 pub use crate::keys::QueryError;
 pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
@@ -49,6 +54,9 @@ pub use messages::{
     WebhookSecret, WebhookSecrets, is_open_request, message, reply, story, webhook_secrets,
 };
 pub use migration::MigrationCheck;
+pub(crate) use migration::frame_before_moves;
+pub(crate) use names::{NameChanges, name_changes};
+pub use names::{WorkerContents, worker_contents};
 pub use output::{OutputItem, OutputPage, output};
 pub use past_settings::{
     deploys, limits_since, served_at, served_before, time_zones, time_zones_since,
@@ -60,6 +68,7 @@ pub use programs::{
     scan_program_users, shared_program_version, shown_result,
 };
 pub use receipts::request_of_step;
+pub use routes::route;
 pub use schedules::{schedule_is_paused, scheduled_run};
 pub use services::{
     OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, gates, open_requests,

@@ -12,6 +12,7 @@ pub(crate) mod limiter;
 mod meta;
 mod missed;
 mod service;
+mod waits;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,7 @@ pub use meta::ShardIdentity;
 pub use missed::{MissReason, MissedTimes};
 pub use service::{AttemptError, GateRecord, Rate, RequestState, ServiceLimit};
 pub(crate) use service::{Claim, DispatcherRecord, Permit, RequestRecord, Ticket};
+pub use waits::{WaitCounts, WaitRecord};
 
 /// The lifecycle status of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

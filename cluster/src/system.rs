@@ -1,4 +1,4 @@
-//! The state machine of the system group: members, shard map, programs, names, jobs and settings.
+//! The state machine of the system group: members, shard map, programs, names, releases, jobs and settings.
 //!
 //! Only `apply` changes the state, and it is deterministic. Node liveness is not part of it.
 
@@ -9,6 +9,9 @@ mod jobs;
 mod members;
 mod pause;
 mod programs;
+mod release;
+mod releases;
+mod renames;
 mod replicas;
 mod restored;
 mod secrets;
@@ -20,11 +23,13 @@ mod webhooks;
 mod tests;
 
 pub use command::{
-    ActivateNames, Adoption, DeployedBy, Initialise, NewGroup, SystemCommand, SystemEntry,
-    SystemOutcome,
+    ActivateNames, Adoption, DeployedBy, Initialise, NewGroup, NewRollout, SystemCommand,
+    SystemEntry, SystemOutcome,
 };
 pub use job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
 pub use pause::Pause;
+pub use release::{Release, ReleaseContent, ReleasedWorker, Rollout, RolloutKind, RolloutRecord};
+pub use renames::Renames;
 pub use restored::Restored;
 pub use secrets::Secrets;
 pub use state::{
@@ -141,17 +146,15 @@ impl System {
                 programs::set_origins(current, store, namespace, origins)
             }
             Command::RemovePrograms(ids) => programs::remove(current, store, ids),
-            Command::EndPause { grace_ms } => {
-                let timers_from_ms = current.time_ms.saturating_add(*grace_ms);
-                pause::end(&mut current.pause, store, timers_from_ms);
-                Ok(())
-            }
+            Command::EndPause { grace_ms } => self.end_pause(*grace_ms),
             Command::SetTimeZones(release) => state::set_time_zones(current, store, release),
             Command::RecordSecrets(new) => {
                 secrets::record(&mut current.secrets, store, new);
                 Ok(())
             }
             Command::SetWebhooks(new) => webhooks::set(current, store, new),
+            Command::StartRollout(new) => releases::start(current, store, new),
+            Command::FinishRollout(id) => releases::finish(current, store, *id),
             Command::StartJob(job) => jobs::start(current, store, job),
             Command::UpdateJob(update) => jobs::update(current, store, update),
             Command::RedactJob(job) => jobs::redact(current, store, job),
@@ -160,6 +163,12 @@ impl System {
                 Ok(())
             }
         }
+    }
+
+    fn end_pause(&mut self, grace_ms: u64) -> Result<(), Rejection> {
+        let timers_from_ms = self.state.time_ms.saturating_add(grace_ms);
+        pause::end(&mut self.state.pause, &mut *self.store, timers_from_ms);
+        Ok(())
     }
 
     /// Converts the state to that of a restored cluster with one node. The caller must commit the store.

@@ -319,6 +319,17 @@ groups:
             wait for a fix.
           runbook_url: docs/troubleshooting.md#trouperunssuspended
 
+      - alert: TroupeDeadlock
+        expr: sum by (troupe_cluster, namespace, worker) (troupe_waiting_instances{state="deadlocked"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Runs of a Troupe worker wait for each other.
+          description: >-
+            {{ $labels.namespace }}/{{ $labels.worker }} in {{ $labels.troupe_cluster }} has runs in a cycle of calls.
+          runbook_url: docs/troubleshooting.md#troupedeadlock
+
       - alert: TroupeUnresolvedEffects
         expr: sum by (troupe_cluster, namespace, worker) (troupe_unresolved_effects{kind!="open-call"}) > 0
         for: 1m

@@ -37,7 +37,9 @@ pub use cancel::CancelArguments;
 pub use dead_letters::{
     DeadLetterArguments, DeadLetterFilterArguments, DeadLettersArguments, DeadLettersCommand,
 };
-pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, UndeployArguments};
+pub use deploy::{
+    DeployArguments, MigrationArguments, ReleasesArguments, RollbackArguments, UndeployArguments,
+};
 pub use erase::EraseArguments;
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};
@@ -110,8 +112,10 @@ pub enum Command {
     Deploy(DeployArguments),
     /// Remove a deployed worker; its instances keep running, but no new ones start
     Undeploy(UndeployArguments),
-    /// Revert a worker and its running instances to the previously deployed program
+    /// Revert a project or one worker, with its running instances, to the previously deployed code
     Rollback(RollbackArguments),
+    /// List the releases of a project, with the instances that run each
+    Releases(ReleasesArguments),
     /// List the deployed versions of a worker, or print the source of one
     Versions(VersionsArguments),
     /// Migrate the running instances of a worker to a deployed version, as a job that outlives this command
@@ -151,6 +155,8 @@ pub enum Command {
     /// Restart an instance on the currently deployed script, keeping its state
     #[command(after_help = RESTART_HELP)]
     Restart(RestartArguments),
+    /// End the deadlock of an instance, by failing one call of the cycle
+    Unblock(InstanceArguments),
     /// Permanently remove an instance with its history, output, replies and dead letters
     Erase(EraseArguments),
     /// List an instance's calls, or retry, answer or fail a pending one
@@ -364,8 +370,8 @@ pub struct RunArguments {
     /// messages, in a .json file or over several lines; `-` reads standard input
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub messages: Option<PathBuf>,
-    /// Stop after this many milliseconds of simulated time [default: an hour after the last message]
-    #[arg(long, value_name = "MS")]
+    /// Stop after this much simulated time, in milliseconds or as in `2d` [default: an hour after the last message]
+    #[arg(long, value_name = "MS", value_parser = crate::durations::duration_or_ms::<0>)]
     pub until: Option<u64>,
     /// Timestamp at which the simulated clock starts
     #[arg(long, value_name = "TIME", default_value = "2000-01-01T00:00:00.000Z")]
@@ -399,8 +405,8 @@ pub struct TestArguments {
     /// Stop at the first failure
     #[arg(long)]
     pub bail: bool,
-    /// Time limit for each test, in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(50..))]
+    /// Time limit for each test, in milliseconds or as in `30s`
+    #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = crate::durations::duration_or_ms::<50>)]
     pub timeout: u64,
     /// Write a JUnit XML report to this file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]

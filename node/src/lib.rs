@@ -1,6 +1,13 @@
 //! The `troupe` command line: argument parsing, commands, output, the demo and the test runner.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+/// Shadows the standard macro in this crate, so that no message can print users' control characters.
+macro_rules! eprintln {
+    ($($argument:tt)+) => {
+        $crate::output::note(format_args!($($argument)+))
+    };
+}
+
 pub mod arguments;
 pub mod authority;
 pub mod client;

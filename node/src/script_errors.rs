@@ -1,5 +1,6 @@
 //! Renders runtime errors of scripts like compiler diagnostics, with the source line.
 
+use server::terminal::escape;
 use vm::Diagnostic;
 use vm::error::StackFrame;
 use vm::source::Span;
@@ -19,7 +20,7 @@ pub(crate) fn rendered(error: &ScriptError, files: &[(&str, &Source)], colours: 
     });
     let code = codes::ALL.iter().find(|code| code.code == error.code);
     let (Some((source, at)), Some(code)) = (location, code) else {
-        return error.to_string();
+        return escape(&error.to_string()).into_owned();
     };
     let mut diagnostic = Diagnostic::error(*code, Span::new(at, at + 1), error.message.clone());
     for frame in error.stack.iter().skip(1) {

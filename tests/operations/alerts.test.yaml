@@ -549,6 +549,22 @@ tests:
         eval_time: 8m
         exp_samples: []
 
+  - name: TroupeDeadlock
+    interval: 1m
+    input_series:
+      - series: 'troupe_waiting_instances{troupe_cluster="a", namespace="n", worker="W", state="deadlocked"}'
+        values: _ 1x4 stale
+      - series: 'troupe_waiting_instances{troupe_cluster="b", namespace="n", worker="W", state="idle"}'
+        values: 5x10
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeDeadlock", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", namespace="n", worker="W", severity="warning"}', value: 1 }
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeDeadlock", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+
   - name: TroupeUnresolvedEffects
     interval: 1m
     input_series:

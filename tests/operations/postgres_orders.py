@@ -13,10 +13,7 @@ import contextlib
 import http.client
 import itertools
 import json
-import os
 import random
-import shutil
-import signal
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -24,11 +21,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from testbed import HOST, NETWORK_ERRORS, ROOT, Failure, Server, Testbed, main, run, tool, until
+from postgres_testbed import PYTHON, SOURCES, Postgres, compiled
+from testbed import HOST, NETWORK_ERRORS, Failure, Server, Testbed, main, run
 
-SOURCES = ROOT / "tests/sdk/programs/postgres"
-DRIVERS = Path(os.environ.get("TROUPE_TEST_CACHE", ROOT / "tests/.cache"), "postgres")
-SERVICES = ["Pg", "Drizzle", "Psycopg", "AsyncPsycopg", "Alchemy", "AsyncAlchemy"]
+SERVICES = ["Pg", "Drizzle", "Kysely", "Knex", "PostgresJs", "Psycopg", "AsyncPsycopg", "Alchemy", "AsyncAlchemy"]
 NOTE = "it's 100% :done \\ ✓"
 REQUEST_SECONDS = 180
 CRASHES = 12
@@ -40,54 +36,10 @@ MISTAKES = {
 }
 
 
-class Postgres:
-    def __init__(self, testbed: Testbed) -> None:
-        self.programs, port = tool("postgres.sh").parent, next(testbed.ports)
-        self.url = f"postgres://postgres@{HOST}:{port}/postgres"
-        data, user = testbed.directory / "database", []
-        data.mkdir()
-        # The server refuses to run as root.
-        if os.geteuid() == 0:
-            testbed.directory.chmod(0o711)
-            shutil.chown(data, "nobody")
-            user = ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"]
-        run(*user, self.programs / "initdb", "--auth=trust", "-U", "postgres", "--encoding=UTF8", "--no-sync", data)
-        options = ["-D", str(data), "-h", HOST, "-p", str(port), "-k", ""]
-        self.server = testbed.start("postgres", [*user, self.programs / "postgres", *options])
-        until("the database", self.is_ready)
-
-    def sql(self, text: str) -> list[str]:
-        return run(self.programs / "psql", self.url, "--no-psqlrc", "-At", "-c", text).splitlines()
-
-    def is_ready(self) -> bool:
-        with contextlib.suppress(Failure):
-            return bool(self.sql("SELECT 1"))
-        return False
-
-    def crash(self) -> None:
-        # Unlike SIGKILL, this ends all of its processes. It writes nothing more either, and needs a recovery.
-        self.server.send_signal(signal.SIGQUIT)
-        self.server.wait()
-        self.server.start()
-        until("the database", self.is_ready)
-
-
 def start_services(testbed: Testbed, env: dict[str, str]) -> list[Server]:
-    """Type-checks the TypeScript services against the drivers and this checkout's SDK, and starts all services."""
-    sdk, project = ROOT / "sdk/typescript", testbed.directory / "project"
-    if not (sdk / "dist").is_dir():
-        run("npm", "ci", "--no-audit", "--no-fund", cwd=sdk, env=os.environ)
-    compiler = sdk / "node_modules/.bin/tsc"
-    run(compiler, "-p", sdk)
-    shutil.copytree(DRIVERS / "node_modules", project / "node_modules", symlinks=True)
-    (project / "node_modules/@troupe").mkdir()
-    (project / "node_modules/@troupe/sdk").symlink_to(sdk)
-    shutil.copy(SOURCES / "services.mts", project)
-    run(compiler, "--strict", "--skipLibCheck", "--module", "nodenext", "services.mts", cwd=project)
-    python = [DRIVERS / "venv/bin/python", SOURCES / "services.py"]
     return [
-        testbed.start("typescript", ["node", project / "services.mjs"], env),
-        testbed.start("python", python, {**env, "PYTHONPATH": str(ROOT / "sdk/python/src")}),
+        testbed.start("typescript", ["node", compiled(testbed, "services.mts")], env),
+        testbed.start("python", [PYTHON, SOURCES / "services.py"], env),
     ]
 
 
@@ -122,7 +74,7 @@ def drill(options: argparse.Namespace, testbed: Testbed) -> None:
     nodes = [testbed.start_node(f"node-{at}", [troupe], bus=bus, expect=3, round_trip_ms=100) for at in (1, 2, 3)]
     urls = ",".join(node.await_ready().url for node in nodes)
     run(troupe, "deploy", SOURCES / "workers.js", SOURCES / "shared-key.js", "--url", nodes[0].url)
-    services = start_services(testbed, {"TROUPE_URL": urls, "DATABASE_URL": database.url})
+    services = start_services(testbed, {"TROUPE_URL": urls, **database.variables})
 
     for driver, expected in MISTAKES.items():
         errors = outcome(nodes, "Mistakes", driver, driver)
@@ -162,6 +114,7 @@ def drill(options: argparse.Namespace, testbed: Testbed) -> None:
     if (expired := database.sql("SELECT count(*) FROM troupe.transactions WHERE expires_at < now()")) != ["0"]:
         raise Failure(f"{expired[0]} expired results are left")
     print(f"{len(rows):,} orders were each written once, through {CRASHES} crashes")
+    database.stop()
 
 
 if __name__ == "__main__":

@@ -60,7 +60,7 @@ function draw(random, usesSdks) {
     deadline: transport === "service" ? "none" : choose({ none: 2, signal: 1, timer: 1 }),
     layout,
     order,
-    queue: isConcurrent ? choose(usesSdks ? { none: 1, "p-queue": 2 } : { none: 4, chain: 1, callbacks: 1, async: 1 }) : "none",
+    queue: isConcurrent ? choose(usesSdks ? { none: 1, "p-queue": 2 } : { none: 4, chain: 1, callbacks: 1, async: 1, limiter: 1 }) : "none",
     timeout: choose({ none: 4, outer: 2, inner: layout === "nested" ? 2 : 0 }),
     ending: choose({ none: 8, otherwise: 2, resume: 2, "late-resume": 1, abort: 2, cancel: 2 }),
     attempts: random.integer(1, 3),

@@ -48,6 +48,11 @@ DRILLS = {
     "stalled-turn": Drill("A turn that stalls all replicas, and its quarantine", script("stalled_turn")),
     "metering": Drill("CPU time against metered cost", script("metering")),
     "deploys": Drill("The storage and the delay that deploys cause", script("deploys")),
+    "sequences": Drill(
+        "Generated commits and rollbacks, checked against a ledger",
+        "python3 -u tests/sequences/sequences.py --troupe {troupe}",
+        "--count 200 --stride 50",
+    ),
     "recovery": Drill("Recovery from the newest copy", script("recovery_drill")),
     "restores": Drill("A paused restore from an unreliable bucket", script("restores")),
     "streaming-agents": Drill("Agents through kills and a migration", script("streaming_agents"), "--agents 200"),
@@ -60,6 +65,11 @@ DRILLS = {
     ),
     "vendor-sdks": Drill("Vendor SDKs with secrets", "node tests/platform/sdks/run.mjs {troupe} {modules}"),
     "postgres": Drill("Orders in PostgreSQL through crashes", script("postgres_orders"), "--orders 2000"),
+    "postgres-sizes": Drill(
+        "The cost of a transaction as its table grows; with --full 3 GB",
+        "python3 -u tests/operations/postgres_sizes.py",
+        "--rows 1000 1000000",
+    ),
     "secret-rotation": Drill("The rotation of a secret under load", script("secret_rotation")),
     "exhaustion": Drill("Full disks, few descriptors, slow readers and a lost quorum", script("exhaustion")),
     "neighbours": Drill("Latency beside a worker that computes without end", script("neighbours")),

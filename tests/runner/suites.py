@@ -126,8 +126,10 @@ def system(context: Context) -> None:
     tests = build_tests(*SYSTEM_TARGETS, with_unit_tests=True)
     agreement = Check("agreement of the tools", ["python3", "tests/operations/agreement.py", "--troupe", troupe])
     http2 = Check("HTTP/2", ["node", "tests/platform/web/wire/http2.mjs", troupe, installed("tool.sh nginx")])
+    sequences = Check("deploy sequences", ["python3", "tests/sequences/sequences.py", "--troupe", troupe, "--count=2"])
+    oracle = Check("oracle of the deploy sequences", ["python3", "tests/sequences/test_oracle.py"])
     # These tests spend part of their time waiting, and their nodes tolerate a busy machine.
-    context.run(agreement, http2, *in_group(Group.SYSTEM, tests), jobs=CORES * 3 // 2)
+    context.run(agreement, sequences, oracle, http2, *in_group(Group.SYSTEM, tests), jobs=CORES * 3 // 2)
     context.run_alone(*in_group(Group.SYSTEM_ALONE, tests))
 
 
@@ -154,7 +156,7 @@ def compat_long(context: Context) -> None:
 
 
 def sdk(context: Context, is_long: bool = False) -> None:
-    """Both SDKs and the application templates."""
+    """Both SDKs and the application templates. Needs PostgreSQL or micromamba."""
     install("nats", "typescript")
     troupe = context.troupe_with_launcher()
     long = ["--long"] if is_long else []
@@ -167,6 +169,7 @@ def sdk(context: Context, is_long: bool = False) -> None:
     # These read the directories in which the checks above build.
     context.run_alone(
         Check("installed SDKs", ["python3", "tests/sdk/run.py", "--troupe", troupe, *long]),
+        Check("PostgreSQL helpers", ["python3", "tests/operations/postgres_helper.py"]),
         Check("applications", ["tests/sdk/applications.sh", *long, troupe]),
     )
 

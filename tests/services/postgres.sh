@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs PostgreSQL, and the drivers and SDKs that tests/operations/postgres_orders.py uses.
+# Installs PostgreSQL, and the drivers and SDKs that tests/operations/postgres_*.py use.
 #
 #   tests/services/postgres.sh [--print-path]
 #
@@ -10,7 +10,7 @@
 read_options "$@"
 
 version=17.6
-packages=(pg@8.23.1 @types/pg@8.23.1 drizzle-orm@0.45.4)
+packages=(pg@8.23.1 @types/pg@8.23.1 drizzle-orm@0.45.4 kysely@0.28.21 knex@3.3.0 postgres@4.4.0)
 modules=("psycopg[binary]==3.3.11" psycopg-pool==3.3.4 "sqlalchemy[asyncio]==2.1.10")
 root=$(cd "$(dirname "$0")/../.." && pwd)
 drivers=$cache_dir/postgres
@@ -19,7 +19,7 @@ take_lock
 npm_install "$drivers" "${packages[@]}" || unavailable "npm could not install ${packages[*]}"
 if [ "$(cat "$drivers/modules.txt" 2>/dev/null)" != "${modules[*]}" ]; then
   python3 -m venv --clear "$drivers/venv" || unavailable "install Python's venv module (python3-venv)"
-  run_logged "installing ${modules[*]}" "$drivers/venv/bin/pip" install "${modules[@]}" "$root/sdk/python" ||
+  run_logged "installing ${modules[*]}" "$drivers/venv/bin/pip" install --no-compile "${modules[@]}" "$root/sdk/python" ||
     unavailable "pip could not install ${modules[*]}"
   echo "${modules[*]}" >"$drivers/modules.txt"
 fi

@@ -4,6 +4,7 @@
 //! have their own.
 #![allow(clippy::unwrap_used)]
 
+mod accepted_work;
 mod checkouts;
 mod differential;
 mod migrations;

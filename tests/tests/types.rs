@@ -32,6 +32,25 @@ fn valid_scripts_compile_and_mistakes_do_not() {
 }
 
 #[test]
+fn every_valid_duration_has_the_type() {
+    let vectors: serde_json::Value =
+        serde_json::from_str(include_str!("../durations.json")).unwrap();
+    let valid = Vec::from_iter(vectors["valid"].as_object().unwrap().keys());
+    let script = format!("export const all: Troupe.Duration[] = {valid:?};");
+    let config = serde_json::json!({
+        "extends": repository().join("tests/types/tsconfig.json"),
+        "include": ["all.ts", repository().join("vm/compiler/types/troupe.d.ts")],
+    });
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("all.ts"), script).unwrap();
+    std::fs::write(directory.path().join("tsconfig.json"), config.to_string()).unwrap();
+    assert_eq!(
+        type_errors(&typescript(), directory.path().to_str().unwrap()),
+        ""
+    );
+}
+
+#[test]
 fn the_examples_have_their_types() {
     let tsc = typescript();
     assert_eq!(type_errors(&tsc, "examples"), "");

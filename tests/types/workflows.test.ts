@@ -26,7 +26,7 @@ test("mistakes", async () => {
   // @ts-expect-error An actor has no input.
   void new Account({ input: 1 });
   // @ts-expect-error This is not a duration.
-  await order.advance("8 days");
+  await order.advance("8 months");
   // @ts-expect-error The argument has another type.
   await order.remote.ship(1);
   // @ts-expect-error The reason is a string.

@@ -52,6 +52,7 @@ export const Account = actor(class {
   methods: { deposit: count, remind: [undefined, date] },
   query: { isAbove: (account, cents: number) => account.cents > cents },
   version: 2,
+  revert: { 1: now => ({ euros: now.cents / 100, due: now["#due"] }) },
   migrate: old => ({ cents: old.euros * 100, "#due": new Map() }),
 });
 
@@ -160,6 +161,8 @@ export async function mistakes(): Promise<void> {
   actor(Cart, { concurrent: ["items"] });
   // @ts-expect-error There is no such field.
   actor(Cart, { transient: ["itmes"] });
+  // @ts-expect-error It must return the fields.
+  actor(Cart, { version: 2, revert: { 1: () => 0 } });
   // @ts-expect-error There is no such field.
   actor(Cart, { formerly: { itmes: "count" } });
   // @ts-expect-error There is no such method.

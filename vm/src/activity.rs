@@ -1,4 +1,4 @@
-//! Summarises the waits of a run, so that the host can decide whether it is idle and detect deadlocks.
+//! Summarises the waits of a run, so that the host can decide whether it is idle.
 
 use crate::commands::code::ControlCode;
 use crate::commands::instruction::{BlockKind, Instruction};
@@ -70,16 +70,6 @@ impl Worker {
         activity
     }
 
-    /// Returns whether only replies can make the run continue, apart from the timeouts of its calls.
-    pub fn waits_only_for_replies(&self) -> bool {
-        if let Some(tasks) = &self.tasks {
-            return tasks.waits_only_for_replies();
-        }
-        let waits = self.tree.branches.iter().map(|branch| &branch.wait);
-        let mut waits = waits.filter(|wait| wait.is_for_input()).peekable();
-        waits.peek().is_some() && waits.all(|wait| matches!(wait, Wait::Reply { .. }))
-    }
-
     /// Returns whether a branch is in a `delay` that a loop repeats without receiving anything.
     fn is_loop_delay(&self, code: &ControlCode, branch: &Branch) -> bool {
         let instruction = code.instructions.get(branch.instruction as usize);
@@ -119,13 +109,6 @@ impl Tasks {
                 .find_map(|(applies, reason)| applies.then_some(reason)),
             loop_timers,
         }
-    }
-
-    fn waits_only_for_replies(&self) -> bool {
-        let table = self.table();
-        !table.calls.is_empty()
-            && table.calls.len() == table.wait_count()
-            && !self.accepts_messages()
     }
 }
 

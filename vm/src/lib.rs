@@ -12,6 +12,8 @@
 pub mod activity;
 pub mod commands;
 mod functions;
+pub mod future_calls;
+pub mod methods;
 pub mod migration;
 pub mod placeholder;
 pub mod program;
@@ -22,6 +24,7 @@ pub mod spans;
 mod tasks;
 mod trees;
 pub mod turn;
+pub mod waiting;
 pub mod worker;
 
 pub use js::{
@@ -34,7 +37,7 @@ pub mod builtins {
     pub use js::restricted::NATIVES;
 }
 
-pub use commands::options::duration_ms;
+pub use commands::durations::{duration_ms, duration_ms_under};
 pub use commands::{options, schedule};
 pub use js::codes::{CANCELLED, NO_REPLY};
 pub use js::data::{Address, Data};
@@ -50,7 +53,8 @@ pub use js::time_zones;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
 pub use protocol::reserved;
 pub use protocol::{
-    BackingOffCall, CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin, KeySalt, Renewal,
+    BackingOffCall, CallContext, Cause, ErrorOrigin, FailedMessage, HandlerFailure, KeyOrigin,
+    KeySalt, Renewal,
 };
 pub use snapshot::SnapshotError;
 pub use turn::{

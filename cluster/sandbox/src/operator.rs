@@ -3,7 +3,8 @@
 
 use cluster::Shard;
 use cluster::command::{
-    Command, GatewayHeader, GatewaySequence, KillRequest, RestartRequest, ResumeRequest,
+    Command, DeadLetterRequest, GatewayHeader, GatewaySequence, KillRequest, RestartRequest,
+    ResumeRequest,
 };
 use transport::{Address, GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, Stamp};
 use vm::migration::Plan;
@@ -79,6 +80,19 @@ impl<O: ExternalServices> Sandbox<O> {
         self.apply_entry(vec![Command::Decide(request, decision)])?;
         // The step continues from a timer without delay, once the decision is committed.
         self.advance(self.clock_ms)
+    }
+
+    /// Sends the message of a dead letter again.
+    ///
+    /// # Errors
+    /// Fails if there is no such letter.
+    pub fn retry_dead_letter(&mut self, number: u64) -> Result<(), SandboxError> {
+        let gateway = self.header();
+        self.apply_entry(vec![Command::RetryDeadLetter(DeadLetterRequest {
+            gateway,
+            number,
+        })])?;
+        self.settle()
     }
 
     /// Makes the shard decode a worker from its stored bytes for every entry, until the next failover.

@@ -237,6 +237,7 @@ pub(crate) fn instance(worker: &str, key: Option<&str>) -> Result<Address, Addre
 pub(crate) fn named_worker(program: &Program, requested: Option<&str>) -> Result<String, RunError> {
     let exported = program.workers().filter(|worker| worker.exported);
     let exported: Vec<&str> = exported.map(|worker| worker.name.as_str()).collect();
+    let requested = requested.map(|name| program.worker(name).map_or(name, |it| it.name.as_str()));
     let known = || {
         let quoted: Vec<String> = exported.iter().map(|name| format!("`{name}`")).collect();
         quoted.join(", ")

@@ -3,7 +3,9 @@
 
 mod builder;
 mod calls;
-mod known_faults;
+mod intent;
 mod language;
+mod methods;
+mod module_timers;
 mod payments;
 mod suspensions;

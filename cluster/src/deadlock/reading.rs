@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use transport::Address;
+use vm::waiting::{AwaitedCall, Strand, WaitState};
 
-use super::{Blocked, Node, Wait};
-use crate::address::DEFAULT_KEY;
+use super::{Blocked, MAIN, Node, Unanswered, Wait};
+use crate::address::{Aliases, DEFAULT_KEY};
 use crate::engine::script;
-use crate::keys::{self, QueryError, decode};
+use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::{Message, ProgramId};
 use crate::record::limiter::{LimitRule, Limiter, QueuedRun, SlotRequest};
@@ -16,109 +17,166 @@ use crate::store::StateRead;
 use crate::{large, query};
 
 /// Returns the waits of a blocked node, or `None` if it can continue or its status is unknown. `program` loads a
-/// program.
+/// program. One page of the mailbox is read, from the position `from`.
 pub fn read(
     reader: &dyn StateRead,
     node: &Node,
+    from: u64,
     program: impl FnOnce(ProgramId) -> Result<Option<Arc<vm::Program>>, QueryError>,
 ) -> Result<Option<Blocked>, QueryError> {
     let key = match node {
         Node::Limiter(address, group) => return full_limiter(reader, address, *group),
         Node::Instance(address) => keys::instance(address),
     };
+    let state = query::waits::state(reader, node.address())?;
+    if state.is_some_and(|state| state < WaitState::Calling) {
+        return Ok(None);
+    }
     let Some(bytes) = large::get(reader, &key)? else {
         return Ok(None);
     };
     let record: InstanceRecord = decode(&key, &bytes)?;
-    if record.status != InstanceStatus::Running || record.backoff_until_ms.is_some() {
+    if record.status != InstanceStatus::Running || record.holds_inputs() {
         return Ok(None);
     }
-    match program(record.program)? {
-        Some(program) => blocked_run(reader, &record, &program),
-        None => Ok(None),
-    }
+    let Some(program) = program(record.program)? else {
+        return Ok(None);
+    };
+    let blocked = blocked_run(reader, &record, &program, from)?;
+    Ok(blocked.map(|blocked| Blocked {
+        is_reported: state == Some(WaitState::Deadlocked),
+        ..blocked
+    }))
 }
 
 fn blocked_run(
     reader: &dyn StateRead,
     record: &InstanceRecord,
     program: &vm::Program,
+    from: u64,
 ) -> Result<Option<Blocked>, QueryError> {
-    let run = record
-        .snapshot
-        .as_ref()
-        .and_then(|snapshot| script::run(program, snapshot).ok());
-    let Some(run) = run.filter(vm::Worker::waits_only_for_replies) else {
+    let snapshot = record.snapshot.as_ref();
+    let Some(run) = snapshot.and_then(|snapshot| script::run(program, snapshot).ok()) else {
         return Ok(None);
     };
-    let namespace = record.address.namespace();
-    let instance = |text: &str| {
-        let address = Address::parse(namespace.clone(), text).ok()?;
-        address
-            .with_key(address.key().unwrap_or(DEFAULT_KEY))
-            .ok()
-            .map(Node::Instance)
-    };
     let limiter = limiter_of(reader, record)?;
-    let mut callees = run.called_workers(program);
-    let mut waits = Vec::new();
-    if run.waits_for_slot(program) {
-        waits.extend(limiter.clone().map(Wait::For));
-    } else {
-        let (requests, children) = (run.requests(), run.awaited_children());
-        for call in run.calls() {
-            match requests.iter().find(|(request, _)| *request == call) {
-                Some((_, child)) if children.contains(child) => {
-                    waits.extend(instance(&child.to_string()).map(Wait::For));
-                    continue;
-                }
-                // To a script, a worker of another program looks like a service.
-                Some((_, to)) => match query::active_program(reader, namespace, &to.name)? {
-                    Some(_) => callees.push(to.to_string()),
-                    None => return Ok(None),
-                },
-                None => {}
-            }
-            waits.push(Wait::Call(call));
-        }
+    let aliases = query::name_changes(reader)?.aliases;
+    let strands = run.strands(program);
+    let mut blocked = Blocked {
+        story: Some(record.cause.root),
+        ..Blocked::default()
+    };
+    for (at, strand) in strands.iter().enumerate() {
+        blocked.strands.push(if run.waits_for_slot(program) {
+            limiter.iter().cloned().map(Wait::For).collect()
+        } else {
+            waits_of(reader, record, &aliases, &strand.calls)?
+        });
+        let received = strand.unanswered.iter().map(|call| Unanswered {
+            call: *call,
+            strand: at,
+            position: None,
+        });
+        blocked.unanswered.extend(received);
     }
-    let mut unanswered = Vec::new();
-    for (call, caller) in run.unanswered() {
-        unanswered.push(call);
-        callees.push(caller.to_string());
+    if blocked.strands.iter().all(Vec::is_empty) {
+        return Ok(None);
     }
-    let mut neighbours: Vec<Node> = callees.iter().filter_map(|text| instance(text)).collect();
-    for (call, caller) in calls_in_mailbox(reader, record)? {
-        unanswered.push(call);
-        neighbours.push(Node::Instance(caller));
-    }
+    let mut names = run.called_workers(program);
+    let calls = strands.iter().flat_map(|strand| &strand.calls);
+    names.extend(
+        calls
+            .filter(|call| call.may_be_service)
+            .filter_map(|call| call.to.as_ref())
+            .map(ToString::to_string),
+    );
+    names.extend(run.unanswered().map(|(_, caller)| caller.to_string()));
+    blocked.neighbours.extend(
+        names
+            .iter()
+            .filter_map(|text| Some((instance(record, &aliases, text)?, None))),
+    );
+    add_mailbox(reader, record, &run, &strands, from, &mut blocked)?;
     let parent = record
         .watcher
         .clone()
         .filter(|parent| parent.key().is_some());
-    neighbours.extend(parent.map(Node::Instance).into_iter().chain(limiter));
-    Ok((!waits.is_empty()).then(|| Blocked {
-        step: record.step,
-        story: Some(record.cause.root),
-        waits,
-        unanswered,
-        neighbours: neighbours.into_iter().map(|node| (node, None)).collect(),
-    }))
+    let others = parent.map(Node::Instance).into_iter().chain(limiter);
+    blocked.neighbours.extend(others.map(|node| (node, None)));
+    Ok(Some(blocked))
 }
 
-/// Returns the calls among the first messages of a mailbox, with their callers.
-fn calls_in_mailbox(
+/// Resolves an address in the script of `record`.
+fn instance(record: &InstanceRecord, aliases: &Aliases, text: &str) -> Option<Node> {
+    let address = Address::parse(record.address.namespace().clone(), text).ok()?;
+    let address = aliases.resolve(&address).unwrap_or(address);
+    address
+        .with_key(address.key().unwrap_or(DEFAULT_KEY))
+        .ok()
+        .map(Node::Instance)
+}
+
+/// Returns the waits of a strand, or none if a service can continue it.
+fn waits_of(
     reader: &dyn StateRead,
     record: &InstanceRecord,
-) -> Result<Vec<(vm::CallId, Address)>, QueryError> {
-    let mailbox = |number| keys::mailbox(record.slot, number);
-    let (from, until) = (mailbox(record.mailbox.first), mailbox(record.mailbox.next));
-    let mut calls = Vec::new();
-    for (key, bytes) in query::page(reader, &from, Some(&until), PAGE_ROWS_MAX)? {
-        let message: Message = decode(&key, &bytes)?;
-        calls.extend(message.intent.call_id().zip(message.from));
+    aliases: &Aliases,
+    calls: &[AwaitedCall],
+) -> Result<Vec<Wait>, QueryError> {
+    let mut waits = Vec::new();
+    for call in calls {
+        // To a script, a worker of another program looks like a service.
+        if let Some(to) = call.to.as_ref().filter(|_| call.may_be_service)
+            && aliases.get(record.address.namespace(), &to.name).is_none()
+            && query::active_program(reader, record.address.namespace(), &to.name)?.is_none()
+        {
+            return Ok(Vec::new());
+        }
+        let callee = call.to.as_ref().filter(|to| to.key.is_some());
+        waits.push(
+            match callee.and_then(|to| instance(record, aliases, &to.to_string())) {
+                Some(child) if call.is_child => Wait::For(child),
+                callee => Wait::Call(call.id, callee),
+            },
+        );
     }
-    Ok(calls)
+    Ok(waits)
+}
+
+/// Adds the calls on one page of a mailbox.
+fn add_mailbox(
+    reader: &dyn StateRead,
+    record: &InstanceRecord,
+    run: &vm::Worker,
+    strands: &[Strand],
+    from: u64,
+    blocked: &mut Blocked,
+) -> Result<(), QueryError> {
+    let mailbox = &record.mailbox;
+    let first = keys::mailbox(record.slot, from.max(mailbox.first));
+    let until = keys::mailbox(record.slot, u64::MAX);
+    let exclusive = strands.iter().position(|strand| strand.is_exclusive);
+    let is_open = run.accepts_messages();
+    for (key, bytes) in query::page(reader, &first, Some(&until), PAGE_ROWS_MAX)? {
+        let number = number_of(&key)?;
+        // The run may accept a message that it has not been offered yet.
+        if is_open && number >= mailbox.offered {
+            blocked.unread = None;
+            break;
+        }
+        blocked.unread = Some(number + 1).filter(|next| *next < mailbox.next);
+        let message: Message = decode(&key, &bytes)?;
+        if let Some((call, caller)) = message.intent.call_id().zip(message.from) {
+            // A workflow has no exclusive methods. The calls in its mailbox wait for its start or its result.
+            blocked.unanswered.push(Unanswered {
+                call,
+                strand: exclusive.unwrap_or(MAIN),
+                position: Some(number),
+            });
+            blocked.neighbours.push((Node::Instance(caller), None));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the limiter at which a run waits or holds a slot.
@@ -130,7 +188,7 @@ fn limiter_of(reader: &dyn StateRead, record: &InstanceRecord) -> Result<Option<
     let (limiter, rule, _, _): SlotRequest = decode(&key, &bytes)?;
     Ok(Some(Node::Limiter(
         limiter,
-        LimitRule::read(&rule).group(&record.address),
+        LimitRule::read(&rule).group(&record.address, &rule),
     )))
 }
 
@@ -151,16 +209,17 @@ fn full_limiter(
     {
         return Ok(None);
     }
-    let mut blocked = Blocked::default();
+    let mut blocked = Blocked {
+        strands: vec![Vec::new()],
+        ..Blocked::default()
+    };
     for (_, run) in &limiter.holders {
         let key = keys::slot_holder(run);
         // Semantics before version 4 did not store the address of a slot holder, so the search cannot continue.
         let Some(bytes) = reader.get(&key)? else {
             return Ok(None);
         };
-        blocked
-            .waits
-            .push(Wait::For(Node::Instance(decode(&key, &bytes)?)));
+        blocked.strands[MAIN].push(Wait::For(Node::Instance(decode(&key, &bytes)?)));
     }
     let queue = |number| keys::limiter_queue(address, group, number);
     for (key, bytes) in reader.scan(&queue(0), Some(&queue(u64::MAX)), PAGE_ROWS_MAX)? {

@@ -1,79 +1,77 @@
-//! Searches the wait-for graph. A run is deadlocked if every node that it can reach is blocked.
+//! Searches the wait-for graph. A strand is deadlocked if every strand that it can reach is blocked.
 //!
-//! The search stops at the first node that can continue, so it needs few reads if there is no deadlock. It also stops
-//! if it cannot find the receiver of a call nearby. A deadlock may therefore be missed, but is never reported falsely.
+//! The search stops at the first strand that can continue, so it needs few reads if there is no deadlock. If a caller does
+//! not know its callee, as in a command tree, the search looks only nearby, and may miss a deadlock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use transport::{Address, MessageId};
 use vm::CallId;
 
-use super::{Blocked, Node, Wait};
+use super::cycle::Deadlock;
+use super::{Blocked, Edge, MAIN, Node, Unanswered, Vertex, Wait};
 
 /// The maximum number of nodes read to find the receiver of one call.
 const READS_PER_CALL: usize = 32;
 
-/// The maximum number of runs named in a description.
-const NAMED_MAX: usize = 8;
-
 /// The next step of a search.
 #[derive(Debug)]
 pub enum Step {
-    /// Read this node, and pass it to [`Search::add`].
-    Read(Node),
+    /// Read this node with its mailbox from this position, and pass it to [`Search::add`].
+    Read(Node, u64),
     /// The search is complete.
     Done(Option<Deadlock>),
 }
 
-/// Runs that wait for each other. A search is not atomic, so a deadlock is certain only if two searches agree.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Deadlock {
-    /// One chain of waits, from the inspected instance to the first repeated node.
-    chain: Vec<Node>,
-    /// All reachable nodes, with their steps.
-    steps: BTreeMap<Node, u64>,
-}
-
-/// The state of a search from one instance.
+/// The part of the graph that has been read. Searches from several instances can share it, one after the other.
+#[derive(Default)]
 pub struct Search {
-    start: Node,
     read: BTreeMap<Node, Option<Blocked>>,
-    callees: BTreeMap<CallId, Node>,
+    callees: BTreeMap<CallId, (Node, Unanswered)>,
     /// The runs queued at limiters, grouped by story (the id of the request that caused them).
     queued: BTreeMap<MessageId, Vec<Node>>,
     /// Possible receivers of a call, most likely first.
     candidates: VecDeque<Node>,
-    reads_left: usize,
-    /// Waits not yet shown to be blocked, each with the waiting node.
-    open: Vec<(Option<Node>, Wait)>,
-    reached: BTreeMap<Node, u64>,
-    /// For each node, the first node that it waits for.
-    edges: BTreeMap<Node, Node>,
+    /// The number of candidates that were read for the current call.
+    tried: usize,
+    /// The strands that are known to reach one that can continue.
+    live: BTreeSet<Vertex>,
+    /// The strand of the instance at which the current walk began.
+    strand: usize,
+    /// The strands from that one to the one whose waits are being followed.
+    path: Vec<Vertex>,
+    /// The followed waits of each strand that the walk has reached.
+    edges: BTreeMap<Vertex, Vec<Edge>>,
 }
 
 impl Search {
-    /// Creates a search for a deadlock that the instance is part of or waits for.
-    #[must_use]
-    pub fn new(instance: Address) -> Search {
-        let start = Node::Instance(instance);
-        Search {
-            open: vec![(None, Wait::For(start.clone()))],
-            start,
-            read: BTreeMap::new(),
-            callees: BTreeMap::new(),
-            queued: BTreeMap::new(),
-            candidates: VecDeque::new(),
-            reads_left: READS_PER_CALL,
-            reached: BTreeMap::new(),
-            edges: BTreeMap::new(),
-        }
-    }
-
     /// Adds the result of reading a node.
-    pub fn add(&mut self, node: Node, blocked: Option<Blocked>) {
-        if let Some(blocked) = &blocked {
+    pub fn add(&mut self, node: Node, mut blocked: Option<Blocked>) {
+        if let Some(Some(known)) = self.read.get_mut(&node) {
+            // A further page of the mailbox refers to the strands by position, so those must not have changed.
+            let is_same = |page: &Blocked| {
+                page.unanswered.iter().all(|it| {
+                    it.position.is_none()
+                        || page.strands.get(it.strand) == known.strands.get(it.strand)
+                })
+            };
+            blocked = blocked.filter(is_same);
+            known.unread = blocked.as_ref().and_then(|page| page.unread);
+            let calls = blocked
+                .iter()
+                .flat_map(|page| &page.unanswered)
+                .filter(|it| it.position.is_some());
             self.callees
-                .extend(blocked.unanswered.iter().map(|call| (*call, node.clone())));
+                .extend(calls.map(|it| (it.call, (node.clone(), *it))));
+            return;
+        }
+        if let Some(blocked) = &blocked {
+            self.callees.extend(
+                blocked
+                    .unanswered
+                    .iter()
+                    .map(|it| (it.call, (node.clone(), *it))),
+            );
             for (neighbour, story) in blocked.neighbours.iter().rev() {
                 match story {
                     None => self.candidates.push_front(neighbour.clone()),
@@ -90,101 +88,125 @@ impl Search {
         self.read.insert(node, blocked);
     }
 
-    /// Advances the search until it needs to read another node or has a result.
-    pub fn advance(&mut self) -> Step {
-        while let Some((from, wait)) = self.open.last().cloned() {
-            let node = match wait {
-                Wait::For(node) => node,
-                Wait::Call(call) => match self.callees.get(&call) {
-                    Some(callee) => callee.clone(),
-                    None => return self.next_candidate(from.as_ref()),
-                },
-            };
-            let blocked = match self.read.get(&node) {
-                None => return Step::Read(node),
-                Some(None) => return Step::Done(None),
-                Some(Some(blocked)) => blocked,
-            };
-            // A run that waits for a slot which it already holds is not blocked: the limiter's reply is in flight.
-            let holds =
-                |wait: &Wait| matches!(wait, Wait::For(holder) if Some(holder) == from.as_ref());
-            if matches!(node, Node::Limiter(..)) && blocked.waits.iter().any(holds) {
+    /// Returns whether an instance that has been read is blocked and reported as deadlocked.
+    #[must_use]
+    pub fn is_reported(&self, instance: &Address) -> bool {
+        self.blocked(&Node::Instance(instance.clone()))
+            .is_some_and(|it| it.is_reported)
+    }
+
+    /// Looks for a deadlock that an instance is part of or waits for. Call it with the same instance until it is done.
+    pub fn advance(&mut self, instance: &Address) -> Step {
+        let node = Node::Instance(instance.clone());
+        let strands = match self.read.get(&node) {
+            None => return Step::Read(node, 0),
+            Some(blocked) => blocked.as_ref().map_or(0, |it| it.strands.len()),
+        };
+        let mut found = None;
+        while found.is_none() && self.strand < strands {
+            match self.walk(&(node.clone(), self.strand)) {
+                Step::Done(result) => found = result,
+                read @ Step::Read(..) => return read,
+            }
+            self.live.extend(self.path.drain(..));
+            self.edges.clear();
+            self.tried = 0;
+            self.strand += 1;
+        }
+        self.strand = 0;
+        Step::Done(found)
+    }
+
+    fn blocked(&self, node: &Node) -> Option<&Blocked> {
+        self.read.get(node)?.as_ref()
+    }
+
+    fn waits(&self, vertex: &Vertex) -> &[Wait] {
+        let waits = self
+            .blocked(&vertex.0)
+            .and_then(|it| it.strands.get(vertex.1));
+        waits.map_or(&[], Vec::as_slice)
+    }
+
+    /// Follows the waits of a strand depth first.
+    fn walk(&mut self, start: &Vertex) -> Step {
+        self.enter(start);
+        while let Some(from) = self.path.last().cloned() {
+            if self.waits(&from).is_empty() || self.live.contains(&from) {
                 return Step::Done(None);
             }
-            self.open.pop();
-            self.reads_left = READS_PER_CALL;
-            if self.reached.insert(node.clone(), blocked.step).is_none() {
-                let waits = blocked.waits.iter().rev();
-                self.open
-                    .extend(waits.map(|wait| (Some(node.clone()), wait.clone())));
+            let followed = self.edges.get(&from).map_or(0, Vec::len);
+            let Some(wait) = self.waits(&from).get(followed).cloned() else {
+                self.path.pop();
+                continue;
+            };
+            let Some(edge) = self.resolve(&wait) else {
+                return self.next_read(&from.0, wait);
+            };
+            // A run that waits for a slot which it already holds is not blocked: the limiter's reply is in flight.
+            if matches!(edge.to.0, Node::Limiter(..))
+                && self.waits(&edge.to).contains(&Wait::For(from.0.clone()))
+            {
+                return Step::Done(None);
             }
-            if let Some(from) = from {
-                self.edges.entry(from).or_insert(node);
-            }
+            self.tried = 0;
+            self.enter(&edge.to);
+            self.edges.entry(from).or_default().push(edge);
         }
-        Step::Done(Some(self.deadlock()))
+        Step::Done(Some(Deadlock::new(start, std::mem::take(&mut self.edges))))
+    }
+
+    fn enter(&mut self, vertex: &Vertex) {
+        if !self.edges.contains_key(vertex) {
+            self.edges.insert(vertex.clone(), Vec::new());
+            self.path.push(vertex.clone());
+        }
+    }
+
+    /// Returns the edge of a wait, if its target has been read.
+    fn resolve(&self, wait: &Wait) -> Option<Edge> {
+        match wait {
+            Wait::For(node) => self.read.contains_key(node).then(|| Edge {
+                wait: wait.clone(),
+                to: (node.clone(), MAIN),
+                position: None,
+            }),
+            Wait::Call(call, _) => self.callees.get(call).map(|(node, held)| Edge {
+                wait: wait.clone(),
+                to: (node.clone(), held.strand),
+                position: held.position,
+            }),
+        }
+    }
+
+    fn next_read(&mut self, from: &Node, wait: Wait) -> Step {
+        match wait {
+            Wait::Call(_, None) => self.next_candidate(from),
+            Wait::Call(_, Some(node)) if self.read.contains_key(&node) => {
+                match self.blocked(&node).and_then(|it| it.unread) {
+                    Some(position) => Step::Read(node, position),
+                    // The callee can continue, or the call or its reply is in flight.
+                    None => Step::Done(None),
+                }
+            }
+            Wait::For(node) | Wait::Call(_, Some(node)) => Step::Read(node, 0),
+        }
     }
 
     /// Returns the next node that may have received a call from `caller`.
-    fn next_candidate(&mut self, caller: Option<&Node>) -> Step {
+    fn next_candidate(&mut self, caller: &Node) -> Step {
         // Try queued runs from the caller's story first, because a call and the run that it starts share a story.
-        let story = caller.and_then(|caller| self.read.get(caller)?.as_ref()?.story);
-        while self.reads_left > 0 {
+        let story = self.blocked(caller).and_then(|it| it.story);
+        while self.tried < READS_PER_CALL {
             let related = story.and_then(|story| self.queued.get_mut(&story)?.pop());
             let Some(node) = related.or_else(|| self.candidates.pop_front()) else {
                 break;
             };
             if !self.read.contains_key(&node) {
-                self.reads_left -= 1;
-                return Step::Read(node);
+                self.tried += 1;
+                return Step::Read(node, 0);
             }
         }
         Step::Done(None)
-    }
-
-    fn deadlock(&self) -> Deadlock {
-        let mut chain = Vec::new();
-        let mut seen = BTreeSet::new();
-        for node in std::iter::successors(Some(&self.start), |node| self.edges.get(node)) {
-            chain.push(node.clone());
-            if !seen.insert(node) {
-                break;
-            }
-        }
-        Deadlock {
-            chain,
-            steps: self.reached.clone(),
-        }
-    }
-}
-
-impl std::fmt::Display for Deadlock {
-    /// Omits the keys of other workers, which the reader of this instance may not be authorized to see.
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Some((first, rest)) = self.chain.split_first() else {
-            return Ok(());
-        };
-        let first = first.address();
-        write!(out, "{first}")?;
-        let mut link = " waits for";
-        for node in rest.iter().take(NAMED_MAX) {
-            let name = node.address().name();
-            match node {
-                Node::Limiter(..) => write!(out, "{link} a slot of the `limit` of {name}")?,
-                Node::Instance(run) if name == first.name() => write!(out, "{link} {run}")?,
-                Node::Instance(_) => write!(out, "{link} an instance of {name}")?,
-            }
-            link = match node {
-                Node::Limiter(..) => ", held by",
-                Node::Instance(_) => ", which waits for",
-            };
-        }
-        if rest.len() > NAMED_MAX {
-            write!(out, ", and so on")?;
-        }
-        write!(
-            out,
-            "; these runs wait for each other until one times out or is cancelled"
-        )
     }
 }

@@ -136,6 +136,10 @@ impl Program for ModelProgram {
         })
     }
 
+    fn interface(&self, _: &str) -> Option<&vm::methods::Interface> {
+        None
+    }
+
     fn is_standard(&self) -> bool {
         false
     }

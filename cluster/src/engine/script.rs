@@ -143,6 +143,10 @@ impl Program for Script {
         })
     }
 
+    fn interface(&self, worker: &str) -> Option<&vm::methods::Interface> {
+        self.0.interface(worker)
+    }
+
     fn is_standard(&self) -> bool {
         self.0.is_standard()
     }
@@ -192,6 +196,13 @@ impl Program for Script {
             value: thrown.value.clone(),
         };
         self.0.forbids_restart(worker, &error, limits, semantics)
+    }
+
+    fn later_names(&self, worker: &str) -> &[String] {
+        let worker = self.0.worker(worker);
+        worker
+            .and_then(vm::WorkerDefinition::later_names)
+            .unwrap_or_default()
     }
 
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule> {
@@ -330,22 +341,13 @@ impl Run for ScriptRun {
         spent: &mut u64,
     ) -> Option<LabelsRecord> {
         let exited = self.exited_state.take();
-        let result =
+        let (labels, error) =
             (self.worker).labels(&self.program, exited.as_ref(), limits, semantics, spent)?;
-        Some(match result {
-            Ok(labels) => LabelsRecord {
-                labels,
-                error: None,
-            },
-            Err(error) => {
-                let mut message = error.to_string();
-                truncate_message(&mut message);
-                LabelsRecord {
-                    labels: vm::Labels::new(),
-                    error: Some(message),
-                }
-            }
-        })
+        let mut error = error.map(|error| error.to_string());
+        if let Some(message) = &mut error {
+            truncate_message(message);
+        }
+        Some(LabelsRecord { labels, error })
     }
 
     fn as_any(&self) -> &dyn std::any::Any {

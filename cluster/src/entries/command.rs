@@ -4,7 +4,9 @@
 //! numbers.
 
 mod control;
+mod deadlock;
 mod messages;
+mod routes;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -18,7 +20,9 @@ use crate::message::{Body, ProgramId};
 
 pub use super::outcome::{ChannelPosition, EraseStep, HandshakeAck, PruneFrom};
 pub use control::{Control, ControlChange, QuotaChange, Sweep, WorkerAction};
+pub use deadlock::{DeadlockAction, DeadlockRequest};
 pub use messages::{CancelMessageRequest, Due, SendLaterRequest, SendMode, StartOrSendRequest};
+pub use routes::{Hop, Offer, Route};
 
 /// A command for a shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -142,6 +146,10 @@ pub enum Command {
     SetTimeZones(vm::time_zones::Release),
     /// Like [`Command::Decide`], but only if the run is still in this suspension. Requires semantics version 7.
     DecideAt(ResumeRequest, Body, Suspension),
+    /// Record or end a deadlock. Requires semantics version 7.
+    Deadlock(DeadlockRequest),
+    /// Store the route along which the instances of an actor follow a deploy. Requires semantics version 7.
+    Offer(Offer),
 }
 
 /// A request to resume a run.
@@ -541,7 +549,7 @@ pub struct Migrate {
     pub name: Address,
     /// The target program.
     pub to: ProgramId,
-    /// Encoded plans (`vm::migration`), each with its source program.
+    /// Encoded plans (`vm::migration`), each with its source program. Without any, idle actors follow their [`Route`].
     pub plans: Vec<(ProgramId, Bytes)>,
     /// Migrate only instances after this one. The name itself, which is no instance, makes the command an offer.
     pub after: Option<Address>,

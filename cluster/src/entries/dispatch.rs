@@ -11,6 +11,7 @@ use vm::{CallId, Data, StepKey};
 use crate::codes;
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::Body;
+use crate::record::Rate;
 
 /// How long servers are assumed to retain idempotency keys: one day, as payment providers do.
 const KEY_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
@@ -46,6 +47,21 @@ pub struct Dispatch {
     pub clearance: Clearance,
     /// The time at which a queued request first left with a new key, in milliseconds of shard time.
     pub released_ms: Option<u64>,
+    /// The permit of the attempt, if its service or host has a rate.
+    pub permit: Option<Box<RatePermit>>,
+}
+
+/// A permit under a rate. If sending would exceed the rate, the leader reports [`RequestEvent::Renew`] instead.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RatePermit {
+    /// The service, or the host as `Http/HOST`.
+    pub target: Address,
+    /// The rate of the target.
+    pub rate: Rate,
+    /// Identifies the permit among those of the request.
+    pub number: u64,
+    /// Whether the request may have been sent under this permit already.
+    pub is_used: bool,
 }
 
 /// The leader's permission to send a request. The number counts the returns of the request to its shard, so that a
@@ -254,6 +270,13 @@ pub enum RequestEvent {
     Unsent(u32),
     /// The leader with this [`Clearance::Withheld`] is about to send the request.
     Release(u32),
+    /// The leader gives up a [`RatePermit`]. The attempt is dispatched again when it has another.
+    Renew {
+        /// The number of the permit.
+        permit: u64,
+        /// Whether the request may have been sent under it.
+        is_used: bool,
+    },
 }
 
 impl RequestEvent {
@@ -267,6 +290,7 @@ impl RequestEvent {
             RequestEvent::Working { .. }
             | RequestEvent::NoResponse { .. }
             | RequestEvent::Unsent(_)
+            | RequestEvent::Renew { .. }
             | RequestEvent::Release(_) => 0,
         }
     }

@@ -21,6 +21,16 @@ const PAST_ACTIVITY: [u8; 2] = [INDEX, 5];
 pub(crate) const ACTIVITY_EXPIRY: [u8; 2] = [INDEX, 6];
 const INCIDENTS: [u8; 2] = [INDEX, 7];
 const RUNNING: [u8; 2] = [INDEX, 8];
+/// The key of the progress of indexing the waits of existing instances.
+pub(crate) const WAITS_PROGRESS: [u8; 2] = [INDEX, 16];
+/// The prefix of the waits of each run.
+pub(crate) const WAITS: [u8; 2] = [INDEX, 17];
+/// The prefix of each worker's counts of waits.
+pub(crate) const WAIT_COUNTS: [u8; 2] = [INDEX, 18];
+/// The prefix of the runs that may be part of a deadlock, by the time of their last change.
+pub(crate) const SUSPECTS: [u8; 2] = [INDEX, 19];
+/// The prefix of the deadlocked runs, by the time at which they were found.
+pub(crate) const DEADLOCKED: [u8; 2] = [INDEX, 20];
 
 /// The worker name under which the entries of a whole namespace are stored. No real name is empty.
 pub(crate) const ALL_WORKERS: &str = "";
@@ -72,6 +82,16 @@ pub(crate) fn with_key_prefix(prefix: Vec<u8>, key_prefix: &str) -> Vec<u8> {
 pub(crate) fn with_instance(prefix: Vec<u8>, address: &Address) -> Vec<u8> {
     let key = Key(prefix).text(address.name());
     key.text(address.key().unwrap_or_default()).0
+}
+
+/// Appends a namespace to a prefix.
+pub(crate) fn with_namespace(prefix: &[u8], namespace: &Namespace) -> Vec<u8> {
+    Key(prefix.to_vec()).namespace(namespace).0
+}
+
+/// Appends an address with its namespace to a prefix.
+pub(crate) fn with_address(prefix: &[u8], address: &Address) -> Vec<u8> {
+    Key(prefix.to_vec()).address(address).0
 }
 
 /// Appends a time to a prefix.

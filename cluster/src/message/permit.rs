@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, ShardId, Stamp};
 use vm::CallId;
 
+use super::Body;
 use crate::address::group_of;
 use crate::hash;
 
@@ -22,14 +23,14 @@ impl Caller {
     /// The header in which a request names its caller, for the nodes that queue it for a service host.
     pub const HEADER: &str = "Troupe-Caller";
 
-    /// Returns the caller of a request. All clients count as one.
+    /// Returns the caller of a request. All clients count as one, and a child has the key group of its parent.
     #[must_use]
-    pub fn new(from: Option<&Address>, call: Option<CallId>) -> Caller {
+    pub fn new(from: Option<&Address>, call: Option<CallId>, body: &Body) -> Caller {
         let group = |from: &Address| Some(hash::key(from.namespace(), group_of(from.key()?)));
         Caller {
             rank: call.map_or(0, |call| -call.priority()),
             worker: from.map_or(0, |from| hash::name(from.namespace(), from.name())),
-            group: from.and_then(group).unwrap_or(0),
+            group: body.tenant().or_else(|| from.and_then(group)).unwrap_or(0),
         }
     }
 
@@ -58,8 +59,18 @@ pub struct PermitId {
     pub shard: ShardId,
     /// The id of the request's message.
     pub request: MessageId,
-    /// The number that the request had in its index when the attempt became ready.
+    /// The number that the request had in its index when the attempt became ready, or a later one after a renewal.
+    /// Its highest bit is a flag.
     pub number: u64,
+}
+
+impl PermitId {
+    /// Set if the attempt may have been sent under an earlier permit.
+    pub(crate) const REPEAT: u64 = 1 << 63;
+
+    pub(crate) fn is_repeat(self) -> bool {
+        self.number & PermitId::REPEAT != 0
+    }
 }
 
 /// A step in the life of a permit. Each is idempotent. Variants may only be appended, because they are stored.
@@ -71,6 +82,13 @@ pub enum PermitStep {
     Grant,
     /// The request's shard no longer needs the permit, whether or not it was granted.
     Release,
+    /// Like `Ask`, for a permit that takes the place of a granted one. Requires semantics version 7.
+    Renew {
+        /// The caller.
+        caller: Caller,
+        /// The [`PermitId::number`] of the granted permit.
+        earlier: u64,
+    },
 }
 
 /// A parcel about a permit. Requires semantics version 6.

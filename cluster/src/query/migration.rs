@@ -20,6 +20,36 @@ const STEPS_MAX: u64 = 10_000;
 const BYTES_MAX: usize = 64 << 20;
 /// The number of steps that are read at a time.
 const PAGE_ROWS: usize = 16;
+/// The number of consecutive migrations that a rollback can undo without `revert`.
+const MOVES_MAX: usize = 50;
+
+/// Returns a run as it left `program`, if a conversion has stored that and the run has only migrated since.
+pub(crate) fn frame_before_moves(
+    reader: &dyn StateRead,
+    record: &InstanceRecord,
+    program: ProgramId,
+) -> Result<Option<FrameRecord>, QueryError> {
+    for step in (1..=record.step).rev().take(MOVES_MAX) {
+        let key = keys::history(record.slot, step);
+        let Some(bytes) = reader.get(&key)? else {
+            break;
+        };
+        if !matches!(
+            keys::step(&key, &bytes)?.0.input,
+            TurnInput::Migrated { .. }
+        ) {
+            break;
+        }
+        let key = keys::frame(record.slot, step - 1);
+        if let Some(bytes) = reader.get(&key)? {
+            let frame: FrameRecord = decode(&key, &bytes)?;
+            if frame.run == record.run && frame.program == program {
+                return Ok(Some(frame));
+            }
+        }
+    }
+    Ok(None)
+}
 
 /// Looks up a decoded program.
 pub(super) type Programs<'a> = dyn Fn(ProgramId) -> Result<Option<Arc<Program>>, QueryError> + 'a;
@@ -54,12 +84,17 @@ impl MigrationCheck<'_> {
             limits: self.limits,
             input: Some([0; 16]),
             cause: None,
-            semantics: vm::semantics::LATEST,
+            semantics: super::settings::semantics(self.reader)?,
         };
         let record = summary(self.reader, &view.address)?;
+        let find_frame = if checker.needs_unconverted() {
+            frame_before_moves
+        } else {
+            frame_before
+        };
         let frame = record
             .as_ref()
-            .map(|record| frame_before(self.reader, record, ProgramId(self.new.hash().0)));
+            .map(|record| find_frame(self.reader, record, ProgramId(self.new.hash().0)));
         let unconverted = frame
             .transpose()?
             .flatten()

@@ -22,16 +22,22 @@ pub enum ProblemKind {
     Unresolved = 65,
     /// A step has failed, and is tried again.
     Retrying = 66,
+    /// The run is part of a cycle of calls.
+    Deadlocked = 70,
+    /// A label is invalid, or the `labels` function has thrown.
+    BadLabel = 71,
 }
 
 impl ProblemKind {
-    const ALL: [ProblemKind; 6] = [
+    const ALL: [ProblemKind; 8] = [
         Self::BackingOff,
         Self::Failed,
         Self::Suspended,
         Self::HandlerFailed,
         Self::Unresolved,
         Self::Retrying,
+        Self::Deadlocked,
+        Self::BadLabel,
     ];
 
     /// Returns the kind of problem that every instance with this status has.
@@ -52,6 +58,8 @@ impl ProblemKind {
             Self::HandlerFailed => "handler-failed",
             Self::Unresolved => "unresolved",
             Self::Retrying => "retrying",
+            Self::Deadlocked => "deadlocked",
+            Self::BadLabel => "bad-label",
         }
     }
 }
@@ -82,7 +90,7 @@ pub struct ProblemKey {
     pub kind: ProblemKind,
     /// The error code, or the kind of an unresolved side effect.
     pub code: String,
-    /// The file and line of the innermost stack frame, if a script ran.
+    /// The file and line of the innermost stack frame, if a script ran. A method that was cut off has its name and 0.
     pub location: Option<(String, u32)>,
 }
 

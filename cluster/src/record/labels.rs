@@ -6,9 +6,9 @@ use vm::Labels;
 /// The labels of an instance after its last turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LabelsRecord {
-    /// Names and values; empty after an error.
+    /// The names and values of the valid labels.
     pub labels: Labels,
-    /// The error that prevented computing the labels.
+    /// The error because of which some or all labels are missing.
     pub error: Option<String>,
 }
 

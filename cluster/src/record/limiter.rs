@@ -66,10 +66,11 @@ impl LimitRule {
         }
     }
 
-    /// Returns the key group in which a run is counted.
-    pub(crate) fn group(self, run: &Address) -> u64 {
+    /// Returns the key group in which a run is counted. The request of a child names that of its parent.
+    pub(crate) fn group(self, run: &Address, request: &Body) -> u64 {
         if self.by_group {
-            crate::hash::key(run.namespace(), group_of(run.key().unwrap_or_default()))
+            let own = crate::hash::key(run.namespace(), group_of(run.key().unwrap_or_default()));
+            request.tenant().unwrap_or(own)
         } else {
             0
         }

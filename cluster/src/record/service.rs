@@ -90,6 +90,17 @@ pub struct Rate {
     pub per_ms: NonZeroU64,
 }
 
+impl Rate {
+    /// Returns the time between two attempts, in microseconds.
+    #[must_use]
+    pub fn interval_us(self) -> u64 {
+        self.per_ms
+            .get()
+            .saturating_mul(1000)
+            .div_ceil(self.requests.get())
+    }
+}
+
 /// A limit, which every shard stores, and its use, which only its home shard counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GateRecord {
@@ -125,4 +136,11 @@ pub(crate) struct Claim {
     pub id: PermitId,
     pub caller: Caller,
     pub is_granted: bool,
+}
+
+impl Claim {
+    /// Returns whether the receiver may be working on the attempt.
+    pub(crate) fn may_be_in_progress(&self) -> bool {
+        self.is_granted || self.id.is_repeat()
+    }
 }

@@ -122,15 +122,11 @@ impl Shard {
             Command::Agreed(verdict) => commands::agreed::apply(self, verdict),
             Command::Read(request) => commands::read::apply(self, request),
             Command::Prune(prune) => commands::prune::apply(&mut self.workers, prune),
-            Command::BeginIncarnation(incarnation) => {
-                commands::begin_incarnation::apply(self, *incarnation)
-            }
+            Command::BeginIncarnation(next) => commands::begin_incarnation::apply(self, *next),
             Command::Handshake(handshake) => {
                 commands::handshake::handshake(&mut self.workers, handshake)
             }
-            Command::HandshakeAck(handshake_ack) => {
-                commands::handshake::handshake_ack(&mut self.workers, handshake_ack)
-            }
+            Command::HandshakeAck(it) => commands::handshake::handshake_ack(&mut self.workers, it),
             Command::BusMessage(request) => send::from_bus(self, request),
             Command::Call(request) => commands::call::apply(self, request),
             Command::Cut(number) => commands::cut::apply(self, *number),
@@ -141,9 +137,11 @@ impl Shard {
             Command::Resume(request) => commands::resume::apply(self, request, None),
             Command::Decide(request, how) => commands::resume::apply(self, request, Some(how)),
             Command::DecideAt(it, how, at) => commands::resume::decide_at(self, it, how, *at),
+            Command::Deadlock(request) => commands::deadlock::apply(self, request),
             Command::Dismiss(request) => commands::dismiss::apply(self, request),
             Command::Erase(erase) => commands::erase::apply(&mut self.workers, erase),
             Command::Migrate(migrate) => commands::migrate::apply(&mut self.workers, migrate),
+            Command::Offer(offer) => self.workers.offer(offer),
             Command::Share(share) => commands::slice::share(&mut self.workers, *share),
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),

@@ -13,6 +13,7 @@ pub(crate) mod configure;
 pub(crate) mod control;
 pub(crate) mod cut;
 pub(crate) mod dead_letter;
+pub(crate) mod deadlock;
 pub(crate) mod deliver;
 pub(crate) mod dismiss;
 pub(crate) mod erase;

@@ -1,5 +1,6 @@
 //! Records history steps, messages and output, and removes them when they expire.
 
+mod dead_letters;
 pub(super) mod frames;
 pub(super) mod outputs;
 pub(super) mod past_settings;

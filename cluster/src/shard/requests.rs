@@ -5,6 +5,7 @@
 
 mod gateways;
 pub(crate) mod idempotency;
+pub(super) mod operations;
 
 use transport::{Address, MessageId, Stamp};
 

@@ -1,5 +1,6 @@
 //! The lifecycle of runs: starts, replies, failures, restarts, migrations and ends.
 
+mod deletion;
 mod early_messages;
 pub(super) mod ends;
 pub(super) mod failures;

@@ -15,3 +15,4 @@ pub(super) mod slot_map;
 mod stored;
 pub(super) mod table;
 pub(super) mod timers;
+mod wait_index;

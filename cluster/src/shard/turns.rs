@@ -2,7 +2,8 @@
 
 pub(super) mod admission;
 pub(super) mod budget;
-mod causes;
+mod called_bugs;
+pub(super) mod causes;
 mod delayed;
 pub(super) mod deliver;
 pub(super) mod due_timers;
@@ -17,6 +18,7 @@ mod kept_input;
 pub(super) mod kills;
 pub(super) mod labels;
 pub(super) mod mailbox;
+mod methods;
 pub(super) mod monitor;
 pub(super) mod pauses;
 mod revival;

@@ -10,6 +10,7 @@ use transport::{
 use vm::Semantics;
 
 use super::job::{JobRedaction, JobUpdate, NewJob};
+use super::release::Rollout;
 use super::state::{Member, MemberState, SystemSettings, WorkerOrigin};
 use crate::entries::entry::EntryStamp;
 use crate::entries::outcome::Rejection;
@@ -199,6 +200,25 @@ pub enum SystemCommand {
     RecordSecrets(super::secrets::Secrets),
     /// Replace the incoming webhooks of a project. Requires semantics version 6.
     SetWebhooks(super::webhooks::ProjectWebhooks),
+    /// Apply a whole deploy, rollback or undeploy, and record its releases. Requires semantics version 7.
+    StartRollout(Box<NewRollout>),
+    /// Record that the shards and instances have followed a rollout. Requires semantics version 7.
+    FinishRollout(MessageId),
+}
+
+/// Everything that a deploy, rollback or undeploy changes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewRollout {
+    /// The workers to deploy and undeploy.
+    pub rollout: Rollout,
+    /// The version of the state that the sender has checked. A later change of the same workers or projects rejects this one.
+    pub checked_at: u64,
+    /// The origins to set or clear, by worker name.
+    pub origins: Vec<(String, Option<WorkerOrigin>)>,
+    /// The new webhooks of projects.
+    pub webhooks: Vec<super::webhooks::ProjectWebhooks>,
+    /// The client's name.
+    pub client: Option<String>,
 }
 
 /// The real membership of a group.

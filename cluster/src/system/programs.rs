@@ -25,7 +25,9 @@ pub(super) fn install(
         id,
         workers,
         subscriptions,
+        later_names,
     } = program::inspect(bytes, state.semantics)?;
+    state.renames.install(store, id, later_names);
     state.programs.entry(id).or_insert_with(|| {
         let info = ProgramInfo {
             bytes: bytes.len() as u64,
@@ -73,6 +75,7 @@ pub(super) fn remove(
     }
     for id in ids {
         state.programs.remove(id);
+        state.renames.remove(store, *id);
         store.delete(&keys::system_program(*id));
         store.delete(&keys::program(*id));
     }
@@ -124,6 +127,12 @@ pub(super) fn activate(
             .remove(&(change.namespace.clone(), name.clone()));
         store.delete(&keys::system_name(&change.namespace, name));
     }
+    let deployed = &state.names;
+    let is_deployed =
+        |name: &str| deployed.contains_key(&(change.namespace.clone(), name.to_owned()));
+    state
+        .renames
+        .activate(store, &change.namespace, &change.names, is_deployed);
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use super::members::{delete_member, put_member};
 use super::pause::Pause;
 use super::shards::put_shard;
 use super::state::{Member, ShardAssignment, SystemState, set_founding_groups};
-use super::{jobs, replicas};
+use super::{jobs, releases, replicas};
 use crate::keys;
 use crate::store::StateStore;
 
@@ -26,6 +26,8 @@ pub struct Restored {
     pub groups: u32,
     /// Whether the cluster starts paused. The backup of a paused cluster always does.
     pub is_paused: bool,
+    /// The version of the state after which the shards of the backup were cut.
+    pub cut: u64,
 }
 
 pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restored: &Restored) {
@@ -51,6 +53,7 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
     for job in Vec::from_iter(state.jobs.keys().copied()) {
         jobs::cancel(state, store, job);
     }
+    releases::reopen_after(state, store, restored.cut);
     put_member(state, store, own);
     // A log is never replayed across the restore, so it counts as the founding. Groups need the latest semantics.
     set_founding_groups(state, store, 1);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -13,6 +14,8 @@ use vm::time_zones::{Release, TimeZones};
 
 use super::job::Job;
 use super::pause::Pause;
+use super::release::{self, RolloutRecord};
+use super::renames::Renames;
 use super::secrets::Secrets;
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
@@ -239,10 +242,16 @@ pub struct SystemState {
     pub pause: Option<Pause>,
     /// The time zone rules that were loaded last.
     pub time_zones: Option<Release>,
+    /// The names of renamed workers.
+    pub renames: Renames,
     /// What deploys have recorded about secrets.
     pub secrets: Option<Secrets>,
     /// The incoming webhooks of projects, by namespace and name.
     pub webhooks: BTreeMap<(Namespace, String), DeployedWebhook>,
+    /// The retained releases, by namespace, project and number. Copies of the state share them.
+    pub releases: BTreeMap<(Namespace, String, u64), Arc<release::Release>>,
+    /// The unfinished and the recent rollouts, by the version of the state that recorded them.
+    pub rollouts: BTreeMap<u64, Arc<RolloutRecord>>,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -284,6 +293,23 @@ impl SystemState {
         } else {
             member.semantics
         }
+    }
+
+    /// Returns the names after the first that a worker has in its deployed program.
+    #[must_use]
+    pub fn later_names(&self, namespace: &Namespace, stored: &str) -> &[String] {
+        match self.names.get(&(namespace.clone(), stored.to_owned())) {
+            Some(active) => self.renames.later_names(active.program, stored),
+            None => &[],
+        }
+    }
+
+    /// Returns the name that a worker has in its deployed source.
+    #[must_use]
+    pub fn present_name<'a>(&'a self, namespace: &Namespace, stored: &'a str) -> &'a str {
+        self.later_names(namespace, stored)
+            .last()
+            .map_or(stored, String::as_str)
     }
 
     /// Returns the time zone rules in effect.
@@ -390,8 +416,14 @@ impl SystemState {
         if let Some(secrets) = &self.secrets {
             hasher.update(&keys::encode_record(secrets));
         }
+        if self.renames != Renames::default() {
+            hasher.update(&keys::encode_record(&self.renames));
+        }
         if !self.webhooks.is_empty() {
             hasher.update(&keys::encode_record(&self.webhooks));
+        }
+        if !self.rollouts.is_empty() {
+            hasher.update(&keys::encode_record(&(&self.releases, &self.rollouts)));
         }
         StateHash(*hasher.finalize().as_bytes())
     }
@@ -468,8 +500,11 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         origins: load_family(store, keys::SYSTEM_ORIGIN)?,
         pause: load_one(store, keys::SYSTEM_PAUSE)?,
         time_zones: load_one(store, keys::SYSTEM_TIME_ZONES)?,
+        renames: load_one(store, keys::SYSTEM_RENAMES)?.unwrap_or_default(),
         secrets: load_one(store, keys::SYSTEM_SECRETS)?,
         webhooks: load_family(store, keys::SYSTEM_WEBHOOK)?,
+        releases: load_family(store, keys::SYSTEM_RELEASE)?,
+        rollouts: load_family(store, keys::SYSTEM_ROLLOUT)?,
         zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
 }

@@ -1,5 +1,7 @@
 //! Tests of the system group's commands, rejections and persistence.
 
+mod releases;
+
 use super::*;
 use crate::entries::entry::EntryStamp;
 use crate::placement::{Move, MoveReason, Placement, PlacementReason};
@@ -470,6 +472,7 @@ fn the_pause_of_a_restored_cluster_is_stored_and_ends_once() {
             member,
             groups: 1,
             is_paused,
+            cut: 0,
         };
         bench.system.restore(&restored).unwrap();
         bench.done(SystemCommand::Configure(SystemSettings::default()));

@@ -33,6 +33,22 @@ pub struct DeadLetterFilter {
     pub before_ms: Option<u64>,
 }
 
+impl DeadLetterFilter {
+    /// Checks that the filter is fit for a bulk change.
+    ///
+    /// # Errors
+    /// If it has no condition, or an empty one.
+    pub fn require_conditions(&self) -> Result<(), String> {
+        crate::filter::require_conditions(self)?;
+        match self.to.as_deref().and_then(|to| to.split_once('/')) {
+            Some(("", _) | (_, "")) => Err(
+                "the name or key in the filter `to` is empty; expected NAME or NAME/KEY".to_owned(),
+            ),
+            _ => Ok(()),
+        }
+    }
+}
+
 /// The numbers of the dead letters that match a filter.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DeadLetterCounts {

@@ -30,12 +30,18 @@ pub struct StartRequest {
 pub struct InstanceView {
     /// The worker's name.
     pub name: String,
+    /// The worker's name in its deployed source, if it was renamed. `name` stays its first name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub present_name: Option<String>,
     /// The instance's key.
     pub key: String,
     /// The id of the current or last run.
     pub run: String,
     /// The status: `waiting`, `paused`, `backing-off`, `suspended`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
+    /// If the status is `waiting`, the reason: `idle`, `sleeping`, `calling`, `queued`, `retrying` or `deadlocked`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_state: Option<String>,
     /// The number of the instance's latest history step. Each processed input, such as a message, adds one step.
     pub step: u64,
     /// The instance's state: one value for each `withState` block that the run is inside, outermost first.
@@ -76,7 +82,7 @@ pub struct InstanceView {
     /// The searchable labels computed by the worker's `labels` option.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// The error, if computing the labels failed.
+    /// The error because of which some or all labels are missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub labels_error: Option<String>,
     /// The script line at which the run is waiting.
@@ -182,8 +188,8 @@ pub struct SizeView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnresolvedView {
     /// The kind: `undo-failed`, `not-undone` (the undo did not run or finish), `interrupted` (a step was cut off before
-    /// its undo was recorded), `open-call` (a call has no known outcome) or `ambiguous` (a request may be a retry or a
-    /// new one).
+    /// its undo was recorded), `open-call` (a call has no known outcome), `ambiguous` (a request may be a retry or a
+    /// new one) or `cut-off` (a method had not finished when its run ended).
     pub kind: String,
     /// The line of the step, as `FILE:LINE`.
     pub at: String,
@@ -197,7 +203,7 @@ impl UnresolvedView {
     /// Returns whether the script defines an undo for this side effect.
     #[must_use]
     pub fn has_undo(&self) -> bool {
-        !matches!(self.kind.as_str(), "open-call" | "ambiguous")
+        !matches!(self.kind.as_str(), "open-call" | "ambiguous" | "cut-off")
     }
 }
 
@@ -246,10 +252,19 @@ pub struct StackFrame {
 pub struct InstanceSummary {
     /// The worker's name.
     pub name: String,
+    /// The worker's name in its deployed source, if it was renamed. `name` stays its first name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub present_name: Option<String>,
     /// The instance's key.
     pub key: String,
     /// The status: `waiting`, `paused`, `backing-off`, `suspended`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
+    /// If the status is `waiting`, the reason: `idle`, `sleeping`, `calling`, `queued`, `retrying` or `deadlocked`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_state: Option<String>,
+    /// The current wait of a run that has not ended, such as `a reply from Bank`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting_for: Option<String>,
     /// The number of the instance's latest step.
     pub step: u64,
     /// The shard that stores the instance.
@@ -301,10 +316,19 @@ pub struct CountPage {
 pub struct CountView {
     /// The worker's name.
     pub name: String,
+    /// The worker's name in its deployed source, if it was renamed. `name` stays its first name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub present_name: Option<String>,
     /// The total number of instances.
     pub instances: u64,
     /// The number of instances by status. Statuses without instances are omitted.
     pub statuses: BTreeMap<String, u64>,
+    /// The number of `waiting` instances by their `wait_state`; absent during an upgrade.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub wait_states: BTreeMap<String, u64>,
+    /// The number of messages that wait for the start of a run, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub early_messages: Option<u64>,
 }
 
 /// A step in an instance's history.

@@ -121,7 +121,8 @@ pub enum BatchAction {
 pub struct StartBatch {
     /// The action to apply to each instance.
     pub action: BatchAction,
-    /// Selects the instances that match the filter when the batch starts; at most 50,000.
+    /// Selects the instances that match the filter when the batch starts; at most 50,000. It needs a condition, and none
+    /// may be empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<InstanceFilter>,
     /// Selects these instances, each as `NAME/KEY`; at most 1,000.
@@ -184,8 +185,12 @@ pub struct BatchView {
     pub filter: Option<InstanceFilter>,
     /// The number of selected instances; 0 until the selection is complete.
     pub selected: u64,
-    /// The number of instances to which the action was applied.
+    /// The number of instances that the action has changed.
     pub succeeded: u64,
+    /// The number of instances for which there was nothing to do, such as those without a backoff in a `retry`.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub skipped: u64,
     /// The number of instances for which the action failed.
     pub failed: u64,
     /// The first 10 selected instances, as `NAME/KEY`.

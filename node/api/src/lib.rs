@@ -9,6 +9,7 @@ mod access;
 mod calls;
 mod cluster;
 mod dead_letters;
+mod deploys;
 mod filter;
 mod health;
 mod instances;
@@ -17,13 +18,11 @@ mod jobs;
 mod json;
 mod messages;
 mod problem;
-mod programs;
 mod reactive;
 mod replay;
 mod runs;
 mod schedules;
 mod services;
-mod versions;
 
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
 pub use calls::{
@@ -44,9 +43,19 @@ pub use dead_letters::{
     DeadLetterCounts, DeadLetterFilter, DeadLetterGroup, DeadLetterPage, DeadLetterRef,
     DeadLetterView, DeadLettersResult,
 };
+pub use deploys::programs::{
+    Accept, ChangedStates, DeployOutcome, DeployRequest, DeployResponse, DeployedWorkerPage,
+    DeployedWorkerView, DifferenceView, LintView, MigrateRequest, MigratedView, MovingView,
+    ObsoleteView, OutdatedInstancesView, PackageLink, ProgramView, ReleasedView, ReplacedView,
+    RollbackResponse, SourceFile, StrandedView, WaitView, WorkerView,
+};
+pub use deploys::releases::{ReleasePage, ReleaseView, RollbackRequest};
+pub use deploys::versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 pub use filter::{InstanceFilter, InstanceOrder};
 pub use health::{FailingSubscription, Readiness};
-pub use instances::overview::{ActivityMinute, ActivityPage, ProblemGroup, ProblemPage};
+pub use instances::overview::{
+    ActivityMinute, ActivityPage, EndedWait, ProblemGroup, ProblemPage, UnblockRequest, UnblockView,
+};
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HandlerErrorView, HistoryEvent, HistoryPage,
     InstancePage, InstanceSummary, InstanceView, LineView, OpenWaitView, OutboxMessage, OutboxPage,
@@ -65,12 +74,6 @@ pub use messages::{
     Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView, WebhookReceipt,
 };
 pub use problem::{Problem, limit_remedy};
-pub use programs::{
-    Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,
-    DifferenceView, LintView, MigrateRequest, MigratedView, MovingView, ObsoleteView,
-    OutdatedInstancesView, PackageLink, ProgramView, ReplacedView, RollbackResponse, SourceFile,
-    WaitView, WorkerView,
-};
 pub use reactive::{ReactiveEvent, ReactiveView, SourceView};
 pub use replay::{
     CommandView, ForkInstanceView, ForkMessageView, ForkRequest, ForkView, InstanceAtView,
@@ -85,7 +88,6 @@ pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, Sch
 pub use services::{
     ServiceFailure, ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView, socket,
 };
-pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 
 /// The request header with which the sender of a message announces that it will fetch the reply in a later request.
 pub const EXPECT_REPLY: &str = "Troupe-Expect-Reply";

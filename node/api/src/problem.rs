@@ -29,6 +29,9 @@ pub struct Problem {
     /// properties of the error that a handler threw.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
+    /// The stack of the method that threw, innermost frame first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stack: Vec<crate::StackFrame>,
     /// For `E-no-reply`, what became of the message or its run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Box<crate::Outcome>>,
@@ -52,6 +55,7 @@ impl Problem {
             hint: None,
             diagnostics: Vec::new(),
             value: None,
+            stack: Vec::new(),
             outcome: None,
         }
     }

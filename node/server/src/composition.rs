@@ -33,7 +33,7 @@ use crate::administration::{balance_quotas, maintain_member};
 use crate::backups::{ScheduledBackups, run_backups};
 use crate::config::{Config, EMBEDDED};
 use crate::data_directory::{lock, subdirectory};
-use crate::deployment::collect_programs;
+use crate::deployment::{collect_programs, complete_rollouts};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
 use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState};
 use crate::jobs::run_jobs;
@@ -61,9 +61,8 @@ pub struct Node {
     pub egress: Arc<EgressPolicy>,
     groups: Groups,
     server: Server,
-    /// The background tasks: the bus gateway, subscriptions, quota balancing, jobs, the collection of programs, the
-    /// member record and backups.
-    tasks: [JoinHandle<()>; 8],
+    /// The background tasks, which end with the node.
+    tasks: [JoinHandle<()>; 10],
     sink: Option<Arc<OtlpSink>>,
     console: Option<Arc<ConsoleExport>>,
     leaving: watch::Sender<bool>,
@@ -100,8 +99,8 @@ impl Node {
         let backups = context.backups.clone();
         let test_clock = context.test_clock.as_ref().map(|it| Arc::clone(&it.clock));
         let bodies = context.bodies.clone();
+        let access = context.access.clone();
         let server = Server::start(listener, context)?;
-
         let bus = Arc::clone(&buses.traffic);
         let outgoing = (client(config, http, &egress, &bodies), Arc::clone(&egress));
         let mut settings = groups_config(config, http)?;
@@ -112,9 +111,9 @@ impl Node {
         let groups = Groups::start(settings, ports).await?;
         identify(&groups, &config.name, sink.as_deref(), console.as_deref());
         let policy = Arc::clone(&egress);
-        groups.set_problem_source(Box::new(move || {
-            [problems(), policy.refused.problems()].concat()
-        }));
+        let all_problems = move || [problems(), policy.refused.problems()].concat();
+        groups.set_problem_source(Box::new(all_problems));
+        follow_renames(access.as_deref(), &groups);
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = gateway_limits(config);
@@ -122,21 +121,21 @@ impl Node {
         let gateway = Arc::new(gateway);
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
-        let subscriptions = serve_subscriptions(&gateway, &egress, statuses);
         let hiding = crate::readable_secrets::follow(groups.system());
         let components = Components::new(&gateway);
-        // Cannot fail, because nothing else sets this `OnceLock`.
-        let _ = served.set(components.clone());
+        served.get_or_init(|| components.clone());
         Ok(Node {
             tasks: [
                 bus_gateway,
                 hiding,
-                subscriptions,
+                serve_subscriptions(&gateway, &egress, statuses),
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),
                 collect_programs(&components.deployment),
+                complete_rollouts(&components.deployment),
                 maintain_member(&components.administration, config),
                 run_backups(backups, &gateway),
+                crate::gateway::watch_deadlocks(&gateway),
             ],
             components,
             egress,
@@ -189,6 +188,12 @@ impl Node {
         self.groups.abort();
         self.tasks.iter().for_each(JoinHandle::abort);
         self.server.abort().await;
+    }
+}
+
+fn follow_renames(access: Option<&Access>, groups: &Groups) {
+    if let Some(access) = access {
+        access.follow_renames(groups.system());
     }
 }
 

@@ -29,4 +29,5 @@ pub mod schedules;
 pub mod secrets;
 pub mod subscriptions;
 pub mod telemetry;
+pub mod terminal;
 pub mod test_clock;

@@ -12,7 +12,7 @@ use cluster::message::ProgramId;
 use parking_lot::Mutex;
 
 /// The encoded size from which a program is shared.
-const SHARED_BYTES_MIN: usize = 64 << 10;
+pub(crate) const SHARED_BYTES_MIN: usize = 64 << 10;
 
 /// The number of programs that stay loaded without a user, until the shards have installed them.
 const RECENT_MAX: usize = 4;

@@ -111,7 +111,7 @@ pub(crate) fn parts(value: &str) -> Vec<String> {
         let lines = value.replace("\\n", "\n");
         parts.extend(
             lines
-                .lines()
+                .split(['\r', '\n'])
                 .filter(|line| line.len() >= 2 * PART_BYTES_MIN && !line.starts_with("-----"))
                 .map(str::to_owned),
         );

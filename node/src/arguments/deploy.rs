@@ -1,4 +1,4 @@
-//! Arguments of `troupe deploy`, `rollback` and `undeploy`.
+//! Arguments of `troupe deploy`, `releases`, `rollback` and `undeploy`.
 
 use std::path::PathBuf;
 
@@ -70,11 +70,30 @@ impl MigrationArguments {
     }
 }
 
+/// `troupe releases`
+#[derive(Debug, Args)]
+pub struct ReleasesArguments {
+    /// Name of the project [default: that of the current directory, or else all in the namespace]
+    #[arg(long)]
+    pub project: Option<String>,
+    #[command(flatten)]
+    pub client: ClientArguments,
+}
+
 /// `troupe rollback`
 #[derive(Debug, Args)]
 pub struct RollbackArguments {
-    /// Name of the worker
-    pub name: String,
+    /// Name of a worker, to revert only that one [default: the whole project]
+    pub name: Option<String>,
+    /// Restore this release from `troupe releases` [default: the one before the last deploy]
+    #[arg(long, value_name = "RELEASE", conflicts_with = "name")]
+    pub to: Option<u64>,
+    /// Name of the project [default: that of the current directory, or else the only one in the namespace]
+    #[arg(long, conflicts_with = "name")]
+    pub project: Option<String>,
+    /// Go back only once, however often the command is repeated with this key
+    #[arg(long, value_name = "KEY")]
+    pub idempotency_key: Option<String>,
     /// Report how running instances would be affected, without rolling back
     #[arg(long)]
     pub dry_run: bool,

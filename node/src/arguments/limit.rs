@@ -55,17 +55,12 @@ fn rate(text: &str) -> Result<RateLimit, String> {
         return Ok(RateLimit::default());
     }
     let parsed = text.split_once('/').and_then(|(requests, period)| {
-        let has_number = period.starts_with(|it: char| it.is_ascii_digit());
-        let period = if has_number {
-            period.to_owned()
+        let per_ms = if period.bytes().all(|it| it.is_ascii_alphabetic()) {
+            vm::duration_ms(&format!("1{period}"))
         } else {
-            format!("1{period}")
+            vm::duration_ms(period)
         };
-        let has_unit = period.ends_with(|it: char| it.is_ascii_alphabetic());
-        Some((
-            requests.parse().ok()?,
-            vm::duration_ms(&period).filter(|_| has_unit)?,
-        ))
+        Some((requests.parse().ok()?, per_ms?))
     });
     match parsed {
         Some((requests @ 1.., per_ms @ 1..)) => Ok(RateLimit {
@@ -88,6 +83,9 @@ mod tests {
         let parts = |text| rate(text).map(|rate| (rate.requests, rate.per_ms));
         assert_eq!(parts("10/s"), Ok((Some(10), Some(1_000))));
         assert_eq!(parts("500/15m"), Ok((Some(500), Some(900_000))));
+        assert_eq!(parts("5/minute"), Ok((Some(5), Some(60_000))));
+        assert_eq!(parts("5/1m 30s"), Ok((Some(5), Some(90_000))));
+        assert_eq!(parts("5/.5s"), Ok((Some(5), Some(500))));
         assert_eq!(parts("none"), Ok((None, None)));
         for bad in [
             "", "10", "10/", "10/5", "0/s", "1/0s", "-1/s", "1.5/s", "1/apple",

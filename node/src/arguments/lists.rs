@@ -4,6 +4,7 @@ use api::InstanceOrder;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use cluster::record::DisplayStatus;
+use vm::waiting::WaitState;
 
 use super::{ClientArguments, label};
 
@@ -26,8 +27,8 @@ const FILTER_FLAGS: [&str; 10] = [
 pub struct ListArguments {
     /// List only instances of this worker
     pub name: Option<String>,
-    /// List only instances with this status
-    #[arg(long, value_name = "STATUS", value_parser = PossibleValuesParser::new(DisplayStatus::ALL.map(DisplayStatus::as_str).into_iter().chain(["cancelled"])))]
+    /// List only instances with this status, or with this reason for the status `waiting`
+    #[arg(long, value_name = "STATUS", value_parser = PossibleValuesParser::new(DisplayStatus::ALL.map(DisplayStatus::as_str).into_iter().chain(["cancelled"]).chain(WaitState::ALL.map(WaitState::as_str))))]
     pub status: Option<String>,
     /// List only instances with this label (see the worker's `labels` option); repeat to require several
     #[arg(long = "where", value_name = "LABEL=VALUE", value_parser = label)]

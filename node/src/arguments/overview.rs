@@ -15,12 +15,12 @@ const GROUPS: [(&str, &str); 7] = [
     ),
     (
         "Repair runs",
-        "resume pause cancel kill restart calls dead-letters erase batch jobs",
+        "resume pause cancel kill restart unblock calls dead-letters erase batch jobs",
     ),
     ("Examine the past", "replay debug fork record verify"),
     (
         "Manage deployed workers",
-        "versions migrate rollback undeploy schedules limit quota",
+        "releases versions migrate rollback undeploy schedules limit quota",
     ),
     (
         "Operate a cluster",

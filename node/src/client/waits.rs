@@ -67,7 +67,8 @@ impl Client {
                 Err(error) if error.is::<ProxyError>() => {
                     ensure!(
                         started.elapsed() < RETRY_FOR,
-                        "{error}; the request may have been applied\nhint: repeat it with `--idempotency-key {key}`"
+                        "{error}; the request may have been applied\nhint: repeat it with `--idempotency-key {quoted_key}`",
+                        quoted_key = crate::output::shell_word(&key)
                     );
                     std::thread::sleep(RETRY_DELAY);
                 }

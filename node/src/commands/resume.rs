@@ -90,7 +90,8 @@ fn resume_suspended(arguments: &ResumeArguments) -> anyhow::Result<ExitCode> {
             |group: &ProblemGroup| at.is_none() || problems.contains(&Some(group.id.clone()));
         ensure!(
             !suspended::groups(&client, name).is_ok_and(|groups| groups.iter().any(is_selected)),
-            "runs of {name} are suspended again\nhint: `troupe problems {name}` shows why"
+            "runs of {name} are suspended again\nhint: `troupe problems {quoted_name}` shows why",
+            quoted_name = crate::output::shell_word(name)
         );
     }
     Ok(exit_code)
@@ -101,7 +102,8 @@ fn groups_at(client: &Client, name: &str, at: &str) -> anyhow::Result<Vec<Proble
     groups.retain(|group| suspended::location(group).as_deref() == Some(at));
     ensure!(
         !groups.is_empty(),
-        "no run of {name} is suspended at {at}\nhint: `troupe problems {name}` lists the lines"
+        "no run of {name} is suspended at {at}\nhint: `troupe problems {quoted_name}` lists the lines",
+        quoted_name = crate::output::shell_word(name)
     );
     Ok(groups)
 }

@@ -1,4 +1,4 @@
-//! Prints tables, JSON and errors.
+//! Prints tables, JSON and errors. Output for people passes through here, which escapes its control characters.
 
 mod indent;
 pub(crate) mod story;
@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use api::Problem;
 use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
+pub(crate) use server::terminal::shell_word;
+use server::terminal::{escape, escape_styled};
 
 /// Returns whether standard error may be coloured.
 #[must_use]
@@ -19,7 +21,7 @@ pub fn colours() -> bool {
 
 /// Prints a value as indented JSON.
 pub fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
-    line(&indent::indented(&serde_json::to_string(value)?));
+    exact_line(&indent::indented(&serde_json::to_string(value)?));
     Ok(())
 }
 
@@ -38,8 +40,45 @@ pub fn event(event: &serde_json::Value) {
     }
 }
 
-/// Prints a line to standard output. Exits silently if the pipe is closed.
+/// Prints a line to standard output, with its control characters escaped.
 pub fn line(text: &str) {
+    exact_line(&escape(text));
+}
+
+/// Like [`line()`], for text that Troupe has coloured.
+pub(crate) fn styled_line(text: &str) {
+    if colours() || std::io::stdout().is_terminal() {
+        exact_line(&escape_styled(text));
+    } else {
+        line(text);
+    }
+}
+
+/// Prints source code or a patch, which must stay exact if it is piped.
+pub(crate) fn source(text: &str) {
+    if std::io::stdout().is_terminal() {
+        line(&text.replace("\r\n", "\n"));
+    } else {
+        exact_line(text);
+    }
+}
+
+/// Prints a line to standard error, with its control characters escaped. This crate's `eprintln!` calls it.
+pub(crate) fn note(message: std::fmt::Arguments<'_>) {
+    std::eprintln!("{}", escape(&message.to_string()));
+}
+
+/// Like [`note`], for text that was rendered with [`colours`].
+pub(crate) fn styled_note(text: &str) {
+    if colours() {
+        std::eprintln!("{}", escape_styled(text));
+    } else {
+        eprintln!("{text}");
+    }
+}
+
+/// Prints a line for programs, such as JSON, without escaping it. Exits silently if the pipe is closed.
+pub(crate) fn exact_line(text: &str) {
     if IS_RESERVED.load(Ordering::Relaxed) {
         write_line(std::io::stderr().lock(), text);
     } else {
@@ -81,7 +120,8 @@ pub fn table(heading: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
         .set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(heading.iter().map(|cell| cell.to_uppercase()));
     for row in rows {
-        table.add_row(row);
+        // Escapes change the width of a cell.
+        table.add_row(row.iter().map(|cell| escape(cell).into_owned()));
     }
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));
@@ -123,19 +163,26 @@ pub fn error(error: &anyhow::Error) {
         for diagnostic in &problem.diagnostics {
             eprintln!("{diagnostic}");
         }
-        eprintln!(
+        std::eprintln!(
             "{red}error[{}]{end}{bold}: {}{end}",
-            problem.code, problem.title
+            escape(&problem.code),
+            escape(&problem.title)
         );
         if !problem.detail.is_empty() {
             eprintln!("  {}", problem.detail);
         }
+        for frame in &problem.stack {
+            eprintln!(
+                "    at {} ({}:{}:{})",
+                frame.function, frame.file, frame.line, frame.column
+            );
+        }
         if let Some(hint) = &problem.hint {
-            eprintln!("{bold}hint{end}: {hint}");
+            std::eprintln!("{bold}hint{end}: {}", escape(hint));
         }
         return;
     }
-    eprintln!("{red}error{end}: {error}");
+    std::eprintln!("{red}error{end}: {}", escape(&error.to_string()));
     for cause in error.chain().skip(1) {
         eprintln!("  caused by: {cause}");
     }
@@ -144,18 +191,6 @@ pub fn error(error: &anyhow::Error) {
 /// Formats a number with its noun: "1 test" or "2 tests".
 pub fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
-
-/// Quotes a word for a POSIX shell, if it needs that.
-pub(crate) fn shell_word(word: &str) -> String {
-    if word
-        .chars()
-        .all(|character| character.is_alphanumeric() || "-_./+,@%:=".contains(character))
-    {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
 }
 
 #[cfg(test)]

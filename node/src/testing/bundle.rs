@@ -84,7 +84,7 @@ impl TestScript {
             .chain(spellings.iter().map(String::as_str));
         names
             .find_map(exported)
-            .filter(|worker| !exports.contains(&worker.name))
+            .filter(|worker| exports.iter().all(|it| it != worker.present_name()))
     }
 }
 
@@ -226,7 +226,7 @@ impl Bundle {
             let entries = || self.scripts.iter().enumerate().filter(is_entry);
             let workers = script.script.program().workers();
             for worker in workers.filter(|worker| worker.exported) {
-                let name = &worker.name;
+                let name = &worker.present_name().to_owned();
                 if entries().any(|(_, entry)| entry.exports(name)) {
                     continue;
                 }

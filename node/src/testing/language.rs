@@ -49,10 +49,13 @@ pub(super) const COMMANDS: [&str; 41] = [
 ];
 
 /// The names that only edition 3 has. They are not global, so each import is a placeholder of its own.
-pub(super) const IMPORTED: [&str; 10] = [
+pub(super) const IMPORTED: [&str; 13] = [
     "actor",
+    "allMethodsFinished",
+    "deleteSelf",
     "emit",
     "instanceKey",
+    "keepChanges",
     "matchesSecret",
     "resultOf",
     "schedule",

@@ -137,8 +137,10 @@ impl Modules {
         }
         if self.bundle.modules[name].plain.has_star_export {
             let workers = program.workers().filter(|worker| worker.exported);
-            for worker in workers.filter(|worker| !exports.contains(&worker.name)) {
-                text.push_str(&exported(&worker.name, &as_tested(worker, script)));
+            for worker in
+                workers.filter(|worker| exports.iter().all(|it| it != worker.present_name()))
+            {
+                text.push_str(&exported(worker.present_name(), &as_tested(worker, script)));
             }
             text.push_str(&format!("export * from {own};\n"));
         }
@@ -201,7 +203,7 @@ const define = (key, name) => {
     let mut modules = bundle.modules.values();
     if modules.any(|module| module.script.is_some()) {
         let workers = programs().flat_map(|program| program.workers());
-        let own = workers.map(|worker| worker.name.as_str());
+        let own = workers.map(WorkerDefinition::present_name);
         for name in COMMANDS.into_iter().chain(own) {
             text.push_str(&format!("define({});\n", quoted(name)));
         }

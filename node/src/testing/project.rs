@@ -67,7 +67,7 @@ pub(super) fn install<'js>(
         {
             return Ok("duplicate");
         }
-        own.with(&ctx, id, |project| project.send_to(to, message.body))?;
+        own.with(&ctx, id, |project| project.send_to(&to, message.body))?;
         delivered.borrow_mut().extend(identity);
         Result::Ok("delivered")
     };
@@ -84,7 +84,7 @@ fn deploy(
     seed: f64,
     now: Option<f64>,
 ) -> anyhow::Result<TestWorker> {
-    let mut workers = BTreeMap::new();
+    let mut workers: BTreeMap<String, std::sync::Arc<vm::Program>> = BTreeMap::new();
     for (_, script) in bundle.deployed_scripts() {
         let program = script.script.program();
         for worker in program.workers().filter(|worker| worker.exported) {
@@ -94,8 +94,10 @@ fn deploy(
         }
     }
     for name in without {
+        let found = workers.values().find_map(|program| program.worker(name));
+        let stored = found.map_or(name, |worker| &worker.name).clone();
         ensure!(
-            workers.remove(name).is_some(),
+            workers.remove(&stored).is_some(),
             "`without` names `{name}`, which is no worker of the project"
         );
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use serde::Serialize;
+use server::terminal;
 
 use super::outcome::{Failure, FileOutcome, Status, TestOutcome};
 use crate::output;
@@ -84,14 +85,14 @@ impl Summary {
 
 /// Prints the results of one file as text.
 pub fn file(outcome: &FileOutcome) {
-    output::line(text_of(outcome, &Palette::of_standard_output()).trim_end());
+    output::styled_line(text_of(outcome, &Palette::of_standard_output()).trim_end());
 }
 
 fn text_of(outcome: &FileOutcome, colours: &Palette) -> String {
     let Palette { bold, end, dim, .. } = colours;
     let mut text = format!("{bold}{}{end}\n", outcome.file);
     for line in outcome.output.iter().flat_map(|text| text.lines()) {
-        let _ = writeln!(text, "  {dim}|{end} {line}");
+        let _ = writeln!(text, "  {dim}|{end} {}", terminal::escape(line));
     }
     for error in &outcome.errors {
         let _ = writeln!(text, "\n{}\n", indented(error, 2));
@@ -115,7 +116,7 @@ fn test_text(test: &TestOutcome, colours: &Palette, text: &mut String) {
         end,
         ..
     } = colours;
-    let name = test.full_name();
+    let name = terminal::escape(&test.full_name()).into_owned();
     let took = if test.duration >= Duration::from_millis(50) {
         format!(" {dim}({} ms){end}", test.duration.as_millis())
     } else {
@@ -129,7 +130,7 @@ fn test_text(test: &TestOutcome, colours: &Palette, text: &mut String) {
         Status::NotRun => Ok(()),
     };
     for line in test.output.iter().flat_map(|text| text.lines()) {
-        let _ = writeln!(text, "    {dim}|{end} {line}");
+        let _ = writeln!(text, "    {dim}|{end} {}", terminal::escape(line));
     }
     if let Some(failure) = &test.failure {
         let _ = writeln!(text, "\n{}\n", indented(&failure_text(failure, colours), 6));
@@ -211,7 +212,7 @@ pub fn summary(files: &[FileOutcome], took: Duration) {
     }
     let label = if sums.files == 1 { "file" } else { "files" };
     let all = parts.join(", ");
-    output::line(&format!(
+    output::styled_line(&format!(
         "\n{all} in {} {label} ({:.2} s)",
         sums.files,
         took.as_secs_f64()

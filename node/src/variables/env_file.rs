@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 /// Returns the values, and warnings about probable mistakes. These never quote a value.
 pub(super) fn parse(text: &str) -> (BTreeMap<String, String>, Vec<String>) {
     let mut warnings = Vec::new();
-    let (text, mut values) = (text.replace('\r', ""), BTreeMap::new());
+    let mut values = BTreeMap::new();
+    // Node.js drops every CR, and so reads a file with CR line ends as one value that includes the later secrets.
+    let lines = text.split('\n').map(|line| line.trim_end_matches('\r'));
+    let text = Vec::from_iter(lines).join("\n").replace('\r', "\n");
     let mut rest = text.trim_start_matches('\u{feff}');
     while !rest.is_empty() {
         let (line, mut next) = rest.split_once('\n').unwrap_or((rest, ""));
@@ -82,6 +85,15 @@ mod tests {
                     E.F-G=a=b\n=nameless\n  # H=1\nI=\"open";
         let values = Vec::from_iter(super::parse(text).0.into_values());
         assert_eq!(values, ["one two", "p$a#s", "x\ny\nz", "", "a=b", "\"open"]);
+    }
+
+    #[test]
+    fn any_line_end_separates_variables() {
+        for end in ["\n", "\r\n", "\r", "\r\r\n"] {
+            let text = ["# note", "A=1", "B='x", "y'", "C=3\nD=4", ""].join(end);
+            let values = Vec::from_iter(super::parse(&text).0.into_values());
+            assert_eq!(values, ["1", "x\ny", "3", "4"], "{end:?}");
+        }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-"""`transaction` on SQLite. tests/operations/postgres_orders.py covers PostgreSQL."""
+"""`transaction` on SQLite. tests/operations/postgres_helper.py covers PostgreSQL."""
 
 import asyncio
 import time
@@ -73,6 +73,14 @@ def test_expired_results_are_deleted(engine):
     deliver(engine, "kept")
     deliver(engine, "expired", retention="1ms")
     assert deliver(engine, "kept") == count(engine, "troupe_transactions") == 1
+
+
+def test_an_expired_result_is_ignored_behind_a_backlog(engine):
+    for key in "abcdefghijkl":
+        deliver(engine, key)
+    with engine.begin() as connection:
+        connection.execute(text("UPDATE troupe_transactions SET expires_at_ms = rowid"))
+    assert deliver(engine, "l", isolation_level="serializable") == 13
 
 
 @pytest.mark.parametrize("end", [lambda it: it.commit(), lambda it: [it.execute(text("ROLLBACK")), insert(it)][1]])

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
+from pathlib import Path
 from typing import Any
 from uuid import UUID
 
@@ -130,6 +131,8 @@ def test_everything_that_a_script_can_send_is_read():
 
 def test_durations():
     assert [milliseconds(each) for each in (1.5, "250ms", "2d", timedelta(minutes=1))] == [1500, 250, 172800000, 60000]
-    for invalid in (-1, "2 days", "5", float("inf"), float("nan")):
+    vectors = json.loads((Path(__file__).parents[3] / "tests/durations.json").read_text())
+    assert {text: milliseconds(text) for text in vectors["valid"]} == vectors["valid"]
+    for invalid in (-1, float("inf"), float("nan"), *vectors["invalid"]):
         with pytest.raises(ValueError, match="invalid duration"):
             milliseconds(invalid)

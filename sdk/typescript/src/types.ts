@@ -7,7 +7,10 @@ export type Json<Value> = unknown extends Value
   : Value extends { toJSON(): infer Converted }
     ? Converted
     : Value extends readonly unknown[]
-      ? { [Index in keyof Value]: Sent<Value[Index]> }
+      // An array with further properties, such as a result of postgres.js, loses them.
+      ? Exclude<keyof Value, keyof unknown[] | `${number}`> extends never
+        ? { [Index in keyof Value]: Sent<Value[Index]> }
+        : Sent<Value[number]>[]
       : Value extends string | number | boolean | null | undefined
         ? Value
         : { [Key in keyof Value as DataKey<Key, Value[Key]>]: Json<Value[Key]> };

@@ -53,11 +53,14 @@ export interface Wire {
       [key: string]: string;
     };
     name: string;
+    present_name?: string | null;
     program: string;
     shard: number;
     started_ms: number;
     status: string;
     step: number;
+    wait_state?: string | null;
+    waiting_for?: string | null;
     waits_at?: Wire["LineView"] | null;
   };
   InstanceView: {
@@ -79,6 +82,7 @@ export interface Wire {
     name: string;
     node?: string | null;
     parent?: string | null;
+    present_name?: string | null;
     program: string;
     remarks?: string[];
     result?: Wire["JsonText"] | null;
@@ -94,6 +98,7 @@ export interface Wire {
     undoes?: boolean;
     undos?: string[];
     unresolved?: Wire["UnresolvedView"][];
+    wait_state?: string | null;
     waits?: Wire["OpenWaitView"][];
     waits_at?: Wire["LineView"] | null;
     waits_for?: string[];
@@ -137,6 +142,7 @@ export interface Wire {
     diagnostics?: string[];
     hint?: string | null;
     outcome?: Wire["Outcome"] | null;
+    stack?: Wire["StackFrame"][];
     status: number;
     title: string;
     type: string;

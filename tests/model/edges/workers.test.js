@@ -89,9 +89,9 @@ describe("no work is lost", () => {
     expect(worker.unresolved).toEqual([expect.stringContaining("equal writes")]);
   });
 
-  test("without a report if another step's refusal cancels a queued task, which a rerun forgets", async () => {
+  test("if another step's refusal cancels a queued task, which a rerun forgets", async () => {
     const { worker } = await run(Queued, undefined, [402]);
-    expect(worker.unresolved).toContainEqual(expect.stringContaining("its work was cancelled"));
+    expect(endOf(worker)).toMatch(/^suspended: E0364 .* another step has cancelled/);
   });
 
   test("if a `catch` has reversed a recorded write", async () => {

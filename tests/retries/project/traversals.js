@@ -80,4 +80,21 @@ export const QUEUES = {
       if (free > 0) void work();
     });
   },
+  // It frees its slot after a `catch` block instead of in `finally`.
+  limiter() {
+    const waiting = [];
+    const work = async () => {
+      const { task, resolve, reject } = waiting[0];
+      try {
+        resolve(await task());
+      } catch (error) {
+        reject(error);
+      }
+      waiting.shift();
+      if (waiting.length > 0) void work();
+    };
+    return task => new Promise((resolve, reject) => {
+      if (waiting.push({ task, resolve, reject }) === 1) void work();
+    });
+  },
 };

@@ -174,9 +174,10 @@ fn workers_of(reader: &dyn StateRead, shard: ShardId, has_hybrid_times: bool) ->
 pub(crate) fn read_shard<T: Send + 'static>(
     world: &mut World,
     shard: ShardId,
-    read: impl Fn(&dyn StateRead, &SystemState) -> T + Copy + Send + 'static,
+    read: impl Fn(&dyn StateRead, &SystemState) -> T + Clone + Send + 'static,
 ) -> T {
     for attempt in 0..500 {
+        let read = read.clone();
         let found = world.run_on(attempt % world.machines.len(), move |groups| async move {
             let reader = groups.read(shard, true).await.ok()?;
             let state = groups.system().borrow().clone();

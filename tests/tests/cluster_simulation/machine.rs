@@ -35,9 +35,6 @@ use crate::votes::Votes;
 use crate::writers::Writers;
 use crate::{NODES, SHARDS};
 
-/// The start of the run, in nanoseconds since 1970.
-const EPOCH_NANOS: u64 = 1_800_000_000_000_000_000;
-
 /// The state of a machine that survives crashes.
 pub(crate) struct Machine {
     pub(crate) number: usize,
@@ -403,8 +400,8 @@ struct SimulatedClock {
 
 impl Clock for SimulatedClock {
     fn unix_nanos(&self) -> u64 {
-        let ms = self.trace.now_ms() + self.ahead_ms.load(Ordering::Relaxed);
-        EPOCH_NANOS + ms * 1_000_000
+        let ms = self.trace.unix_ms() + self.ahead_ms.load(Ordering::Relaxed);
+        ms * 1_000_000
     }
 
     fn monotonic_nanos(&self) -> u64 {

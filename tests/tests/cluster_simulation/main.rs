@@ -8,6 +8,8 @@
 //! `TROUPE_SIMULATION_TRACE=FILE` writes all events.
 #![allow(clippy::unwrap_used)]
 
+#[path = "../accepted_work/mod.rs"]
+mod accepted_work;
 mod apply;
 mod backup;
 mod bug;
@@ -32,6 +34,7 @@ mod operator;
 #[path = "../orders/mod.rs"]
 mod orders;
 mod program;
+mod scenarios;
 mod shape;
 mod shop;
 mod splits;
@@ -58,6 +61,7 @@ pub(crate) const CLIENTS: u64 = 5;
 
 /// The default number of seeds.
 const SEEDS: u64 = 4;
+const SCENARIO_SEEDS: u64 = 2;
 /// Each injected bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 20;
 /// The number of seeds that run concurrently, each in its own process.
@@ -86,8 +90,30 @@ fn one_seed() {
     println!("{}", run.report.unwrap_or_default());
 }
 
-/// Runs one seed in this process.
-fn run(seed: u64, bug: Bug) {
+/// Plays one scenario of accepted work for each seed.
+#[test]
+fn seeds_of_accepted_work() {
+    if std::env::var_os(PROCESS).is_some() {
+        prepare_process();
+        println!("{REPORT}{}", scenarios::run(tests::budget::first_seed()));
+        return;
+    }
+    let trace = std::env::var_os("TROUPE_SIMULATION_TRACE");
+    let trace = trace.as_ref().map(Path::new);
+    let failures = parallel_map(simulation_seeds(SCENARIO_SEEDS), |seed| {
+        let run = process_of("seeds_of_accepted_work", seed, Bug::None, trace);
+        println!("{}", run.report.as_ref().unwrap_or(&run.stderr_text));
+        run.report.is_none().then_some(seed)
+    });
+    let failed: Vec<u64> = failures.into_iter().flatten().collect();
+    assert!(
+        failed.is_empty(),
+        "seeds {failed:?} failed; TROUPE_TEST_SEED repeats one"
+    );
+}
+
+/// Shows the logs of the nodes, and records their panics.
+fn prepare_process() {
     let level = std::env::var("RUST_LOG").ok();
     let level = level.and_then(|level| level.parse().ok());
     let _ = tracing_subscriber::fmt()
@@ -102,6 +128,11 @@ fn run(seed: u64, bug: Bug) {
         }
         hook(panic);
     }));
+}
+
+/// Runs one seed in this process.
+fn run(seed: u64, bug: Bug) {
+    prepare_process();
     let mut world = World::new(seed, bug);
     world.run();
     let backups = checks::check(&mut world);
@@ -137,6 +168,10 @@ struct Run {
 }
 
 fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
+    process_of("one_seed", seed, bug, trace)
+}
+
+fn process_of(test: &str, seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
     let mut command = Command::new("sh");
     command
         .arg("-c")
@@ -144,7 +179,7 @@ fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
             "ulimit -t {PROCESS_CPU_SECONDS}; exec \"$0\" \"$@\""
         ))
         .arg(std::env::current_exe().unwrap())
-        .args(["--exact", "one_seed", "--nocapture"])
+        .args(["--exact", test, "--nocapture"])
         .args(["--test-threads", "1"])
         .env("RUST_BACKTRACE", "0")
         .env("TROUPE_TEST_SEED", seed.to_string())

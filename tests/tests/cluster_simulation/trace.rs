@@ -6,11 +6,16 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+/// The start of the run, in milliseconds since 1970.
+const EPOCH_MS: u64 = 1_800_000_000_000;
+
 #[derive(Clone)]
 pub(crate) struct Trace(Arc<Mutex<Inner>>);
 
 struct Inner {
     now_ms: u64,
+    /// The time that has passed without being simulated.
+    skipped_ms: u64,
     lines: u64,
     hash: blake3::Hasher,
     file: Option<BufWriter<File>>,
@@ -31,6 +36,7 @@ impl Trace {
     fn to(file: Option<BufWriter<File>>) -> Self {
         Self(Arc::new(Mutex::new(Inner {
             now_ms: 0,
+            skipped_ms: 0,
             lines: 0,
             hash: blake3::Hasher::new(),
             file,
@@ -57,6 +63,17 @@ impl Trace {
 
     pub(crate) fn now_ms(&self) -> u64 {
         self.lock().now_ms
+    }
+
+    /// Returns the time of a correct wall clock.
+    pub(crate) fn unix_ms(&self) -> u64 {
+        let inner = self.lock();
+        EPOCH_MS + inner.skipped_ms + inner.now_ms
+    }
+
+    /// Advances only the wall clocks.
+    pub(crate) fn skip(&self, duration_ms: u64) {
+        self.lock().skipped_ms += duration_ms;
     }
 
     /// Returns the number of lines so far and their hash.

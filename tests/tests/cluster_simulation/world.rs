@@ -90,6 +90,10 @@ enum Mode {
     Faulty,
     Healed,
     Restored,
+    /// Nothing runs but the machines, which have faults until this time.
+    Scenario {
+        healed_ms: u64,
+    },
 }
 
 impl World {
@@ -165,6 +169,26 @@ impl World {
             mode: Mode::Calm,
             trace,
         }
+    }
+
+    /// Creates the founding machines for a scenario of edition 3. They have not started.
+    pub(crate) fn without_workload(seed: u64) -> Self {
+        let mut random = Random::new(seed);
+        let mut shape = Shape::new(seed, &mut random, Bug::None);
+        shape.machines = NODES;
+        shape.distance_ms = 0;
+        shape.semantics = vm::semantics::LATEST;
+        shape.has_checkouts = true;
+        shape.opening = None;
+        Self::of_shape(shape, random, Trace::new())
+    }
+
+    /// Begins the faults of a scenario, and returns when they end.
+    pub(crate) fn inject_faults_for(&mut self, duration_ms: u64) -> u64 {
+        let healed_ms = self.now_ms + duration_ms;
+        self.mode = Mode::Scenario { healed_ms };
+        self.faults.begin(&self.machines);
+        healed_ms
     }
 
     /// Restores a backup into `groups` groups on a single node without faults, and waits until it is ready.
@@ -338,7 +362,13 @@ impl World {
                 );
                 self.leases.step(self.now_ms, &self.machines);
             }
-            Mode::Healed | Mode::Restored => {
+            Mode::Scenario { healed_ms } if self.now_ms < healed_ms => {
+                self.faults.step(self.now_ms, &mut self.machines);
+            }
+            Mode::Scenario { healed_ms } if self.now_ms == healed_ms => {
+                self.faults.heal(self.now_ms, &mut self.machines);
+            }
+            Mode::Healed | Mode::Restored | Mode::Scenario { .. } => {
                 self.faults.step_healed(self.now_ms, &mut self.machines);
             }
         }

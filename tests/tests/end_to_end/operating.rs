@@ -15,6 +15,7 @@ mod projects;
 mod proxies;
 mod read_your_writes;
 mod rebalance;
+mod renames;
 mod restarts;
 mod results;
 mod schedules;
@@ -103,7 +104,7 @@ fn instances_are_counted_and_listed_by_status() {
         let json = ["--url", url, "--output", "json"];
         let counted = troupe(&[&["list", "--count"], &json[..]].concat()).expect_code(0);
         let expected = json!([
-            { "name": "Counter", "instances": 3, "statuses": { "paused": 1, "waiting": 2 } },
+            { "name": "Counter", "instances": 3, "statuses": { "paused": 1, "waiting": 2 }, "wait_states": { "idle": 2 } },
             { "name": "Double", "instances": 2, "statuses": { "completed": 1, "failed": 1 } },
         ]);
         assert_eq!(counted.json()["workers"], expected);

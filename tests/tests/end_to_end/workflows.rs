@@ -10,7 +10,13 @@ use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
 mod backoffs;
+mod bulk;
+mod callers;
 mod group_decisions;
+mod methods;
+mod moves;
+mod reverts;
+mod stuck;
 
 const SHOP: &str =
     "import { FinalError, actor, remote, sleep, step, until, upgrade, workflow } from 'troupe';

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::command::{
     CallRequest, CancelMessageRequest, CheckedRun, Control, ControlChange, DeadLetterRequest,
-    DismissRequest, Due, Erase, EraseStep, GatewayHeader, GatewaySequence, KillRequest,
-    MigrateChecked, PauseRequest, Prune, QuotaChange, ReadRequest, RestartRequest, ResumeRequest,
-    ScheduleAction, ScheduleRequest, SendLaterRequest, SendMode, SendRequest, StartOrSendRequest,
-    StartRequest, Sweep, Work, WorkerAction,
+    DeadlockAction, DeadlockRequest, DismissRequest, Due, Erase, EraseStep, GatewayHeader,
+    GatewaySequence, KillRequest, MigrateChecked, PauseRequest, Prune, QuotaChange, ReadRequest,
+    RestartRequest, ResumeRequest, ScheduleAction, ScheduleRequest, SendLaterRequest, SendMode,
+    SendRequest, StartOrSendRequest, StartRequest, Sweep, Work, WorkerAction,
 };
 use cluster::dispatch::CallAction;
 use cluster::query::{self, InstanceView, MigrationCheck};
@@ -79,7 +79,7 @@ impl Operator {
     pub(crate) fn act(&self, seed: u64, shard: ShardId, reader: &dyn StateRead) -> Vec<Command> {
         let random = &mut Random::new(seed);
         let mut orders = running_orders(reader);
-        match random.below(4) {
+        let mut commands = match random.below(4) {
             0 if !orders.is_empty() => {
                 let order = orders.swap_remove(random.below(orders.len()));
                 Vec::from_iter(self.act_on_order(random, reader, &order))
@@ -87,7 +87,20 @@ impl Operator {
             1 => Vec::from_iter(self.act_on_notes(random, shard, reader)),
             2 => vec![self.administer(random, shard)],
             _ => self.request(random, shard),
-        }
+        };
+        commands.extend(self.report_deadlock(reader));
+        commands
+    }
+
+    /// Reports a run that waits for another. A report can be outdated when it is applied, and must not affect the run.
+    fn report_deadlock(&self, reader: &dyn StateRead) -> Option<Command> {
+        let suspects = query::waits::suspects(reader, &query::waits::Cursor::default(), 1);
+        let (_, target) = suspects.unwrap().pop()?;
+        Some(Command::Deadlock(DeadlockRequest {
+            gateway: self.header(),
+            target,
+            action: DeadlockAction::Report(Some("a cycle that has ended".to_owned())),
+        }))
     }
 
     /// Returns the commands that let a shard's orders end, or none if they have.

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use cluster::Command;
-use cluster::command::{Activate, Install, Migrate};
+use cluster::command::{Activate, Hop, Install, Migrate, Offer, Route};
 use transport::Namespace;
 use vm::migration::{AcceptedRisks, Plan};
 
@@ -38,7 +38,7 @@ static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
     [0, 1].map(|number| compile(&checkouts::release(&script, number)))
 });
 
-/// The commands that move the actors to each of the programs.
+/// The offers of the routes to each of the programs.
 static MOVES: LazyLock<[Vec<Command>; 2]> = LazyLock::new(|| {
     let [even, odd] = &*PROGRAMS;
     [moves(odd, even), moves(even, odd)]
@@ -48,13 +48,20 @@ fn moves(old: &vm::Program, new: &vm::Program) -> Vec<Command> {
     let mut commands = Vec::new();
     for name in checkouts::ACTORS.into_iter().chain([ACTOR_TILL]) {
         let plan = Plan::new(old, new, name, AcceptedRisks::default()).unwrap();
-        // After an offer, an actor moves before its next method. The tills move at once.
-        let is_offer = name != ACTOR_TILL;
-        commands.push(Command::Migrate(Migrate {
-            name: address(name),
+        let hop = Hop {
+            from: id(old),
             to: id(new),
-            plans: vec![(id(old), plan.encode().into())],
-            after: is_offer.then(|| address(name)),
+            is_back: false,
+            converts: false,
+            plan: plan.encode().into(),
+        };
+        commands.push(Command::Offer(Offer {
+            name: address(name),
+            route: Route {
+                to: id(new),
+                hops: vec![hop],
+            },
+            precedes_activation: true,
         }));
     }
     commands
@@ -76,8 +83,15 @@ pub(crate) fn deploy() -> Vec<Command> {
 
 /// Returns the commands of a later deploy. The actors follow it, and running workflows keep their program.
 pub(crate) fn redeploy(version: u64) -> Vec<Command> {
-    let mut commands = vec![activate(version)];
-    commands.extend_from_slice(&MOVES[version as usize % 2]);
+    let mut commands = MOVES[version as usize % 2].clone();
+    commands.push(activate(version));
+    // The other actors move before their next method.
+    commands.push(Command::Migrate(Migrate {
+        name: address(ACTOR_TILL),
+        to: id(&PROGRAMS[version as usize % 2]),
+        plans: Vec::new(),
+        after: None,
+    }));
     commands
 }
 

@@ -184,3 +184,16 @@ fn report(call: Dispatch, event: RequestEvent, random: &mut Random) -> Command {
 pub(crate) fn is_distant(action: &Action, now_ms: u64) -> bool {
     matches!(action, Action::Timer { at_ms } if *at_ms > now_ms + 3_600_000)
 }
+
+/// Returns whether a shard has no work other than distant timers.
+pub(crate) fn is_idle(shard: &cluster::Shard, now_ms: u64) -> bool {
+    // The announced time is only a lower bound, which can be that of a cancelled timer.
+    let stored = cluster::query::pending_work(shard.store()).unwrap();
+    let actions = shard.rebuild_actions().unwrap();
+    actions
+        .iter()
+        .all(|action| matches!(action, Action::Timer { .. }))
+        && stored
+            .next_timer_ms
+            .is_none_or(|at_ms| is_distant(&Action::Timer { at_ms }, now_ms))
+}

@@ -8,6 +8,7 @@
 //! `TROUPE_SIMULATION_SEEDS=N` runs N seeds, `TROUPE_TEST_SEED=S` runs one, and
 //! `TROUPE_SIMULATION_TRACE=1` prints its events.
 
+mod accepted_work;
 mod actors;
 mod backup;
 mod bus;
@@ -20,6 +21,7 @@ mod past;
 mod random;
 mod scripts;
 mod services;
+mod small_cluster;
 mod world;
 
 use std::collections::BTreeSet;
@@ -219,6 +221,15 @@ fn runs_apply_every_kind_of_command_and_undo_migrate_and_replay() {
         .collect();
     assert!(missing.contains("Send"), "{error}");
     missing.retain(|kind| !OF_NODES.contains(kind) && !OF_RESTORES.contains(kind));
+    // Only edition 3 has actors.
+    let has_offer = |seed| {
+        run(seed, Workload::Edition3, Bug::None)
+            .commands
+            .contains("Offer")
+    };
+    if (0..10).any(has_offer) {
+        missing.remove("Offer");
+    }
     let mut is_complete = false;
     for seed in 0..40 {
         println!("seed {seed}, for {missing:?}");

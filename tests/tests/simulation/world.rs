@@ -618,10 +618,7 @@ impl World {
                     replica.applied == leader.log.len() && replica.log.len() == leader.log.len()
                 })
                 && leader.shard.as_ref().is_some_and(|shard| {
-                    let pending = shard.rebuild_actions().unwrap();
-                    pending
-                        .iter()
-                        .all(|action| driver::is_distant(action, self.now_ms))
+                    driver::is_idle(shard, self.now_ms)
                         && self.is_workload_done(group.identity.shard, shard)
                 })
         };

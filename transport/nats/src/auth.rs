@@ -107,7 +107,7 @@ fn sign(key: &KeyPair, nonce: &[u8]) -> Result<Vec<u8>, AuthError> {
 
 /// Extracts the JWT and the seed from `.creds` content: the lines after the first two `-----BEGIN` lines.
 fn parts(text: &str) -> Result<(&str, &str), AuthError> {
-    let mut lines = text.lines();
+    let mut lines = text.split(['\r', '\n']).filter(|line| !line.is_empty());
     let mut next = || {
         lines.find(|line| line.starts_with("-----BEGIN"))?;
         lines.next().map(str::trim)
@@ -142,6 +142,14 @@ mod tests {
         std::fs::write(file.path(), text).unwrap();
         let auth = NatsAuth::File(file.path().to_owned()).to_auth(b"nonce");
         auth.unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    #[test]
+    fn credentials_can_have_any_line_end() {
+        for end in ["\n", "\r\n", "\r"] {
+            let text = ["-----BEGIN A", "jwt", "", "-----BEGIN B", "seed"].join(end);
+            assert_eq!(parts(&text).ok(), Some(("jwt", "seed")));
+        }
     }
 
     #[test]

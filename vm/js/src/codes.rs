@@ -96,6 +96,7 @@ codes! {
     IN_DOUBT = "E0362" "the outcome of a request is unknown";
     REPEATED_STEP = "E0363" "a step name is used twice";
     CHANGED_RETRY = "E0364" "a retry makes another request";
+    CYCLE_OF_CALLS = "E0380" "runs wait for each other";
 
     LIMIT_INSTRUCTIONS = "E0401" "instruction limit exceeded";
     LIMIT_MEMORY = "E0402" "memory limit exceeded";
@@ -164,6 +165,9 @@ codes! {
     SECRET_MAY_BE_USED = "W0052" "placeholder used as the value of a secret";
     LATE_CATCH = "W0053" "`catch` waits for all attempts of a request";
     SUSPENDING_THROW = "W0054" "`throw` after a request suspends the actor";
+    UNFINISHED_METHOD = "W0055" "`run` can return while a method waits";
+    DISCARDED_CHANGES = "W0056" "`throw` discards a method's changes";
+    TIMESTAMP_AS_DURATION = "W0057" "timestamp used as a duration";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -334,6 +334,10 @@ predicates! {
     7 => {
         /// A step can hold its timers while it resends a request, and observe its clock readings and random values.
         resends_requests,
+        /// A worker can have the option `formerNames`, and its later names resolve to its first.
+        renames_workers,
+        /// The schedules of an undeployed actor are held until it is deployed again.
+        holds_schedules,
         /// In edition 3, idempotency keys differ between clusters and namespaces, and from those of forgotten work.
         separates_keys,
         /// In edition 1, the `retryAfter` of an error delays an `attempt` by at most its longest backoff.
@@ -342,5 +346,46 @@ predicates! {
         records_releases,
         /// A decision can name the suspension for which it is meant, and a batch can decide for many.
         decides_for_groups,
+        /// Only stored dead letters count towards their limit, that of a workflow's start has its input, and the caller
+        /// of an erased early message gets an error.
+        keeps_unprocessed_work,
+        /// A shard indexes what its runs wait for, and records and ends deadlocks.
+        indexes_waits,
+        /// An invalid label is a problem of its instance, which keeps its other labels.
+        keeps_valid_labels,
+        /// A duration can have several parts and the names of units, as in `"1h30m"` and `"2 days"`.
+        accepts_compound_durations,
+        /// A turn logs a warning if a duration looks like a timestamp.
+        warns_about_timestamps,
+        /// A package can set a timer while the modules load.
+        fires_module_timers,
+        /// An operator can end a backoff that has no failed request, and a dismissal without an effect is rejected.
+        counts_bulk_effects,
+        /// The requests of a child take the turns of its parent's key group.
+        inherits_tenants,
+        /// A request that is repeated, or would exceed its rate after a delay, waits for a new permit.
+        renews_permits,
+        /// A retried dead letter of an actor's schedule calls its method, and only the actor itself can send a due time.
+        retries_due_times,
+        /// In edition 3, a method that is cut off is reported, and the error of a method carries its stack, its kind and,
+        /// in a dead letter, its progress.
+        accounts_for_methods,
+        /// An operator's decision does not wait for the jobs of a divided turn, and its own turn can be divided.
+        decides_in_divided_turns,
+        /// An actor can delete itself. Queued messages outlast the retention of a run, and start the deployed program.
+        deletes_actors,
+        /// A shard records the counts of an erasure, and of an action on all instances of a worker.
+        records_operation_counts,
+        /// The call of a method carries the signature for which it was written, and reaches no method that differs.
+        guards_calls,
+        /// A migration computes new variables, lets `migrate` repair nested objects, and in edition 3 provides the time,
+        /// random values and the instance's key.
+        initialises_in_migrations,
+        /// A rollback sets added fields and variables aside, calls `revert`, and undoes several migrations of an idle run.
+        reverses_migrations,
+        /// A shard holds the route of an actor from before its deploy, and starts new actors in the deployed program.
+        routes_actors,
+        /// One command of the system group records a deploy and its release, and the cluster completes an interrupted one.
+        numbers_releases,
     }
 }

@@ -200,6 +200,8 @@ pub enum Instruction {
     Budget(u32),
     /// A declaration: how the fields of a class relate to those of its earlier versions.
     Fields(Box<FieldOptions>),
+    /// A declaration: the names of a worker with `formerNames` after its first, ending with the present one.
+    Names(Vec<String>),
 }
 
 /// The options `transient` and `formerly`.
@@ -243,6 +245,7 @@ impl Instruction {
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
                 | Instruction::Budget(_)
+                | Instruction::Names(_)
                 | Instruction::Fields(_)
                 | Instruction::UsualConfig { .. }
         )

@@ -3,6 +3,7 @@
 //! These types are plain data. `verify` rejects any code that the compiler would not produce.
 
 pub mod code;
+pub mod durations;
 pub mod instruction;
 pub mod options;
 mod sagas;

@@ -5,7 +5,6 @@
 
 use crate::commands::schedule::Schedule;
 use js::data::Data;
-use js::semantics::Semantics;
 use js::text::distance;
 use serde::{Deserialize, Serialize};
 
@@ -221,71 +220,9 @@ impl WorkerOptions {
 /// Example durations, for error messages.
 pub const DURATION_FORMS: &str = "\"30d\", \"12h\", \"90m\", \"10s\" or \"500ms\"";
 
-/// Parses a duration such as `"30d"`, `"1.5h"`, `"90m"`, `"10s"` or `"500ms"` into milliseconds, rounded up. The
-/// maximum is 100 years.
-pub fn duration_ms(text: &str) -> Option<u64> {
-    let digits = text.find(|character: char| !character.is_ascii_digit() && character != '.')?;
-    let (number, unit) = text.split_at(digits);
-    let unit_ms: u64 = match unit {
-        "ms" => 1,
-        "s" => 1000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        "w" => 604_800_000,
-        _ => return None,
-    };
-    let time_ms = match number.split_once('.') {
-        None => number.parse::<u64>().ok()?.checked_mul(unit_ms)?,
-        // Integers keep the result exact: as a float, 1.1 hours would round up to 3,960,001 ms.
-        Some((whole, fraction)) => {
-            let scaled = [whole, fraction].concat().parse::<u128>().ok()?;
-            let scale = 10_u128.checked_pow(fraction.len().try_into().ok()?)?;
-            scaled
-                .checked_mul(u128::from(unit_ms))?
-                .div_ceil(scale)
-                .try_into()
-                .ok()?
-        }
-    };
-    (time_ms <= js::limits::DELAY_MAX_MS as u64).then_some(time_ms)
-}
-
-/// Parses a duration in a turn that runs under a semantics version.
-pub(crate) fn duration_ms_under(text: &str, semantics: Semantics) -> Option<u64> {
-    duration_ms(text).filter(|_| semantics.accepts_fractional_durations() || !text.contains('.'))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_have_a_unit_and_bounds() {
-        assert_eq!(duration_ms("30d"), Some(2_592_000_000));
-        assert_eq!(duration_ms("500ms"), Some(500));
-        assert_eq!(duration_ms("0s"), Some(0));
-        assert_eq!(duration_ms("1.1h"), Some(3_960_000));
-        assert_eq!(duration_ms(".5ms"), Some(1));
-        assert_eq!(duration_ms_under("1.5s", Semantics::new(5)), Some(1500));
-        assert_eq!(duration_ms_under("1.5s", Semantics::new(4)), None);
-        for wrong in [
-            "30",
-            "d",
-            "-1s",
-            ".h",
-            "1.2.3h",
-            "1,5h",
-            "36525.1d",
-            "99999999999d",
-            "36526d",
-            "1y",
-            "1 d",
-            "",
-        ] {
-            assert_eq!(duration_ms(wrong), None, "{wrong}");
-        }
-    }
 
     #[test]
     fn subscriptions_are_subjects_or_streams() {

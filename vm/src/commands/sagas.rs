@@ -102,7 +102,7 @@ impl Instruction {
     fn operands(&self) -> impl Iterator<Item = OperandIndex> {
         use Instruction as I;
         let time = |it: &Option<super::instruction::Timeout>| it.map(|it| it.milliseconds);
-        match self {
+        let operands = match self {
             I::BlockEnterState { initial: one, .. }
             | I::BlockBreakIf { condition: one, .. }
             | I::StateUpdate { updater: one, .. }
@@ -163,10 +163,10 @@ impl Instruction {
             | I::Labels { .. }
             | I::Timeouts(_)
             | I::Budget(_)
+            | I::Names(_)
             | I::Fields(_)
             | I::UsualConfig { .. } => [None; 3],
-        }
-        .into_iter()
-        .flatten()
+        };
+        operands.into_iter().flatten()
     }
 }

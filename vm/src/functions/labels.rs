@@ -21,18 +21,21 @@ const LABELS_MAX: usize = 16;
 /// The maximum length of a label's name or value.
 const LABEL_BYTES_MAX: usize = 256;
 
-/// Validates the result of a `labels` function.
-pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> Result<Labels, ScriptError> {
-    let bad = |message: String| Err(ScriptError::new(codes::BAD_LABELS, message));
+/// Returns the valid labels in the result of a `labels` function, and the first error.
+pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> (Labels, Option<ScriptError>) {
+    let bad = |message: String| ScriptError::new(codes::BAD_LABELS, message);
+    let mut labels = Labels::new();
     let Data::Object(object) = result else {
         let got = describe(result);
-        return bad(revised!(
+        let message = revised!(
             semantics,
             labels_type(got),
             "`labels` must return an object such as `{{ status: \"paid\" }}`, got {got}"
-        ));
+        );
+        return (labels, Some(bad(message)));
     };
-    let mut labels = Labels::new();
+    let mut problem: Option<String> = None;
+    let mut has_too_many = false;
     for (name, value) in object.properties().iter() {
         let value = match value {
             Data::Undefined | Data::Null => continue,
@@ -40,31 +43,37 @@ pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> Result<Labels, S
             Data::Number(_) | Data::Boolean(_) => value.to_json(),
             other => {
                 let got = describe(other);
-                return bad(revised!(
+                problem.get_or_insert(revised!(
                     semantics,
                     label_type(name, got),
                     "the label `{name}` must be a string, number or boolean, got {got}"
                 ));
+                continue;
             }
         };
         if name.is_empty() || name.len() > LABEL_BYTES_MAX || value.len() > LABEL_BYTES_MAX {
-            return bad(revised!(
+            problem.get_or_insert(revised!(
                 semantics,
                 label_length(name, LABEL_BYTES_MAX),
                 "invalid label `{name}`; its name must not be empty, and its name and value can each have at most {LABEL_BYTES_MAX} bytes"
             ));
+        } else if labels.len() < LABELS_MAX || labels.contains_key(&name.to_string()) {
+            labels.insert(name.to_string(), value);
+        } else {
+            has_too_many = true;
         }
-        labels.insert(name.to_string(), value);
     }
-    if labels.len() <= LABELS_MAX {
-        Ok(labels)
-    } else {
-        bad(revised!(
+    if has_too_many {
+        problem.get_or_insert(revised!(
             semantics,
             label_count(LABELS_MAX),
             "an instance can have at most {LABELS_MAX} labels"
-        ))
+        ));
     }
+    if problem.is_some() && !semantics.keeps_valid_labels() {
+        labels.clear();
+    }
+    (labels, problem.map(bad))
 }
 
 impl WorkerDefinition {

@@ -163,6 +163,23 @@ impl WorkerDefinition {
         version(self) == version(other) && self.field_options() == other.field_options()
     }
 
+    /// Returns the names after the first, which is `name`. The list is empty for `formerNames: []`, and `None` without
+    /// that option.
+    pub fn later_names(&self) -> Option<&[String]> {
+        self.declarations()
+            .find_map(|instruction| match instruction {
+                Instruction::Names(names) => Some(names.as_slice()),
+                _ => None,
+            })
+    }
+
+    /// Returns the name that the worker has in its source.
+    pub fn present_name(&self) -> &str {
+        self.later_names()
+            .and_then(<[String]>::last)
+            .unwrap_or(&self.name)
+    }
+
     /// Returns the option `budget`.
     pub fn budget(&self) -> Option<u32> {
         self.declarations()

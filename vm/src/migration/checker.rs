@@ -5,7 +5,7 @@ use super::verdict::Verdict;
 use super::{Blocker, Difference, Migrated, Plan, heaps, migrate};
 use crate::program::Program;
 use crate::protocol::{TurnContext, Used};
-use crate::tasks::migration::{Decision, Move, TaskChecker, waits_of};
+use crate::tasks::migration::{Decision, Move, TaskChecker, aside_changes, waits_of};
 use crate::worker::Worker;
 
 /// The result of checking one run.
@@ -17,6 +17,18 @@ pub struct Checked {
     pub differences: Vec<Difference>,
     /// The number of instructions that replays have executed.
     pub instructions: u64,
+}
+
+impl Worker {
+    /// Returns the names of the fields and variables that a rollback has set aside.
+    #[must_use]
+    pub fn set_aside_names(&self) -> Vec<String> {
+        let changes = aside_changes(None, self.tasks.as_deref());
+        changes
+            .iter()
+            .map(|it| it.subject.trim_matches('`').to_owned())
+            .collect()
+    }
 }
 
 /// Checks the runs to which one plan applies, and shares the analysis of their programs.
@@ -42,6 +54,15 @@ impl<'a> Checker<'a> {
         }
     }
 
+    /// Returns whether the plan refuses a rollback unless a run gets its unconverted state back.
+    #[must_use]
+    pub fn needs_unconverted(&self) -> bool {
+        self.plan
+            .tasks
+            .as_deref()
+            .is_some_and(|plan| plan.reversal.is_some() && plan.refusal.is_some())
+    }
+
     /// Checks a run. `history` is called only if it must be replayed. For `unconverted`, see [`migrate`].
     pub fn check(
         &mut self,
@@ -52,8 +73,11 @@ impl<'a> Checker<'a> {
     ) -> Checked {
         let planned = migrate(self.programs, self.plan, worker, unconverted, context);
         let as_planned = |planned: Result<Migrated, Blocker>| Checked {
+            differences: planned
+                .as_ref()
+                .map(|moved| moved.fields.clone())
+                .unwrap_or_default(),
             outcome: planned.map(|moved| (moved, Verdict::Planned)),
-            differences: Vec::new(),
             instructions: 0,
         };
         let (Some(checker), Some(plan), Some(tasks)) = (
@@ -97,6 +121,14 @@ impl<'a> Checker<'a> {
         let moved = decision.outcome.and_then(|moved| match moved {
             Move::Relinked(heap) => heaps::with_relinked((new, name), worker, heap, context),
             Move::Adopted(adopted) => Ok(Migrated {
+                // The replay of a workflow computes all its values, so none returns.
+                fields: aside_changes(
+                    worker
+                        .tasks
+                        .as_deref()
+                        .filter(|it| it.kind.has_lasting_fields()),
+                    Some(&adopted.tasks),
+                ),
                 worker: heaps::with_heap(
                     (new, name),
                     worker,
@@ -123,9 +155,13 @@ impl<'a> Checker<'a> {
             };
             (moved, verdict)
         });
+        let mut differences = decision.differences;
+        if let Ok((moved, _)) = &outcome {
+            differences.extend_from_slice(&moved.fields);
+        }
         Checked {
             outcome,
-            differences: decision.differences,
+            differences,
             instructions: decision.instructions,
         }
     }

@@ -29,13 +29,13 @@ pub(super) fn migrate(
             BTreeSet::from_iter(earlier.timers()) == BTreeSet::from_iter(worker.timers())
         })
     {
-        let worker = earlier.clone();
         return Ok(Migrated {
-            worker,
+            worker: earlier.clone(),
             effects: Vec::new(),
             used: Used::default(),
             is_converted: false,
             reset: Vec::new(),
+            fields: migration::aside_changes(worker.tasks.as_deref(), earlier.tasks.as_deref()),
         });
     }
     if let Some(refusal) = &plan.refusal {
@@ -89,7 +89,12 @@ fn relink_resetting_timers(
 }
 
 /// Fails if a schedule calls a method that the new class lacks. Each of its times would become a dead letter.
-fn check_schedules(tasks: &Tasks, new: &WorkerDefinition) -> Result<(), Blocker> {
+fn check_schedules(
+    tasks: &Tasks,
+    new: &WorkerDefinition,
+    former_names: &[&str],
+    guarded: Option<&WorkerDefinition>,
+) -> Result<(), Blocker> {
     let mut states = tasks.states();
     let found = states.find(|(name, _)| name.is_some_and(|name| name == "schedules"));
     let (Some(Data::Object(schedules)), Some(class)) =
@@ -100,9 +105,22 @@ fn check_schedules(tasks: &Tasks, new: &WorkerDefinition) -> Result<(), Blocker>
     for (name, schedule) in schedules.properties().iter() {
         if let Some(method) = schedule.property("method").and_then(Data::as_text)
             && !class.handlers.iter().any(|known| *method == **known)
+            && !former_names.iter().any(|former| *method == **former)
+            // The shard already redirects a name that the old class lacks too, as after a rollback.
+            && guarded
+                .and_then(WorkerDefinition::class)
+                .is_none_or(|old| old.handlers.iter().any(|known| *method == **known))
         {
+            // Beside a kept method, `schedule.set` with the new name would start a second schedule.
+            let remedy = match guarded {
+                Some(_) => format!(
+                    "if it was renamed, add `formerly: {{ NEW: \"{method}\" }}`, and otherwise keep it"
+                ),
+                None => "keep that method, and let it call its successor or delete the schedule"
+                    .to_owned(),
+            };
             return Err(Blocker::Failed(format!(
-                "the schedule \"{name}\" calls `{method}`, which the class no longer has; keep that method, and let it call its successor or delete the schedule"
+                "the schedule \"{name}\" calls `{method}`, which the class no longer has; {remedy}"
             )));
         }
     }
@@ -120,8 +138,15 @@ pub(super) fn relink(
         .zip(new.worker(name))
         .ok_or_else(foreign_plan)?;
     let tasks = worker.tasks.as_deref().ok_or_else(foreign_plan)?;
-    if old.edition().has_workflows() {
-        check_schedules(tasks, after)?;
+    // Callers never block a rollback: the shard adapts their calls, or keeps them as dead letters.
+    if old.edition().has_workflows() && plan.reversal.is_none() {
+        let renames = new.interface(name).into_iter().flat_map(|it| it.renames());
+        let mut former_names = Vec::new();
+        if context.semantics.guards_calls() {
+            former_names.extend(renames.map(|(former, _)| former));
+        }
+        let guarded = context.semantics.guards_calls().then_some(before);
+        check_schedules(tasks, after, &former_names, guarded)?;
     }
     let heap = migration::migrate(
         [(old, before), (new, after)],
@@ -145,6 +170,7 @@ pub(super) fn with_relinked(
         used: heap.used,
         is_converted: heap.is_converted,
         reset: heap.reset,
+        fields: heap.fields,
     })
 }
 

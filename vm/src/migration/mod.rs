@@ -11,6 +11,7 @@
 mod checker;
 mod heaps;
 mod history;
+mod methods;
 mod remedies;
 mod verdict;
 
@@ -25,10 +26,12 @@ use crate::trees::migration::{self as trees, TreePlan};
 use crate::worker::Worker;
 
 pub use crate::protocol::migration::{
-    AFTER_HANDLER, AcceptedRisks, Blocker, Difference, DifferenceKind, ManualPair, PlanError,
+    AFTER_HANDLER, AFTER_OVERLAP, AcceptedRisks, Blocker, Difference, DifferenceKind, ManualPair,
+    PlanError,
 };
 pub use checker::{Checked, Checker};
 pub use history::{NoHistory, PastStep};
+pub use remedies::{source_remedy, upgrade_remedy};
 pub use verdict::Verdict;
 
 /// The result of migrating a run.
@@ -44,6 +47,8 @@ pub struct Migrated {
     pub is_converted: bool,
     /// The module values that the run had modified and that are initialised again.
     pub reset: Vec<String>,
+    /// The fields and variables that are set aside, have returned or are discarded.
+    pub fields: Vec<Difference>,
 }
 
 /// Migrates a waiting run that needs no [`Checker`]. If this rolls back a migration and the run has had no turn since,
@@ -69,6 +74,7 @@ pub fn migrate(
             used: Used::default(),
             is_converted: false,
             reset: Vec::new(),
+            fields: Vec::new(),
         });
     }
     match &plan.tasks {
@@ -110,6 +116,7 @@ fn move_tree(
         used: moved.used,
         is_converted: moved.is_converted,
         reset: Vec::new(),
+        fields: Vec::new(),
     })
 }
 
@@ -160,6 +167,19 @@ impl Plan {
         accepted: AcceptedRisks,
         with_pairs: &[ManualPair],
     ) -> Result<Plan, PlanError> {
+        Plan::through(old, &[], new, worker, accepted, with_pairs)
+    }
+
+    /// Like [`Plan::with_pairs`]. `via` has the programs that were deployed between the two, ordered from `old` to
+    /// `new`, so that a rollback can reverse their renames too, and a skipped `version` is noticed.
+    pub fn through(
+        old: &Program,
+        via: &[&Program],
+        new: &Program,
+        worker: &str,
+        accepted: AcceptedRisks,
+        with_pairs: &[ManualPair],
+    ) -> Result<Plan, PlanError> {
         let gone = || PlanError::MissingWorker(worker.to_owned());
         let before = old.worker(worker).ok_or_else(gone)?;
         let after = new.worker(worker).ok_or_else(gone)?;
@@ -168,7 +188,7 @@ impl Plan {
         }
         let sides = ((old, before), (new, after));
         let tasks = (before.is_async() || after.is_async())
-            .then(|| tasks::plan(sides.0, sides.1, accepted, with_pairs).map(Box::new))
+            .then(|| tasks::plan(sides.0, via, sides.1, accepted, with_pairs).map(Box::new))
             .transpose()?;
         // An async worker also has commands, which wait for a `limit` slot before its code starts.
         let with_pairs = if tasks.is_some() { &[] } else { with_pairs };
@@ -193,6 +213,18 @@ impl Plan {
             let reason = "async workers cannot migrate until all nodes are upgraded; if the upgrade is held, run \
                           `troupe cluster finalize`";
             **tasks = tasks::TaskPlan::refusing(Blocker::Failed(reason.to_owned()));
+        }
+        if let Some(tasks) = self
+            .tasks
+            .as_mut()
+            .filter(|_| !semantics.reverses_migrations())
+        {
+            tasks.remove_reversal();
+        }
+        if let Some(tasks) = &mut self.tasks
+            && !semantics.initialises_in_migrations()
+        {
+            tasks.forget_computed_variables();
         }
         if semantics.guards_migrations() {
             return self;
@@ -223,6 +255,14 @@ impl Plan {
             Some(checks) => bytes.and_then(|bytes| postcard::to_extend(checks, bytes)),
             None => bytes,
         };
+        let bytes = match self
+            .tasks
+            .as_ref()
+            .and_then(|tasks| tasks.reversal.as_ref())
+        {
+            Some(reversal) => bytes.and_then(|bytes| postcard::to_extend(reversal, bytes)),
+            None => bytes,
+        };
         bytes.expect("a plan is always encodable")
     }
 
@@ -237,9 +277,16 @@ impl Plan {
             (plan.commands.guards, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         if !rest.is_empty() {
-            let (tasks, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
-            let checks = (!rest.is_empty()).then(|| postcard::from_bytes(rest));
-            plan.tasks.insert(tasks).checks = checks.transpose().map_err(malformed)?;
+            let (tasks, mut rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            let tasks = plan.tasks.insert(tasks);
+            if !rest.is_empty() {
+                let (checks, after) = postcard::take_from_bytes(rest).map_err(malformed)?;
+                tasks.checks = Some(checks);
+                rest = after;
+            }
+            if !rest.is_empty() {
+                tasks.reversal = Some(postcard::from_bytes(rest).map_err(malformed)?);
+            }
         }
         Ok(plan)
     }
@@ -270,6 +317,16 @@ impl Plan {
             return tasks::waits(tasks, (old, before), (new, after));
         }
         self.commands.waits((old, before), (new, after))
+    }
+
+    /// Returns the local constants that keep their values in `upgrade()`, although their definitions have changed.
+    #[must_use]
+    pub fn outdated_constants(&self, old: &Program, new: &Program) -> Vec<String> {
+        let workers = old.worker(&self.worker).zip(new.worker(&self.worker));
+        let Some((plan, (before, after))) = self.tasks.as_ref().zip(workers) else {
+            return Vec::new();
+        };
+        Vec::from_iter(tasks::outdated_constants(plan, (old, before), (new, after)))
     }
 
     /// Returns the lines of an async worker from which no run can move without its history, each with the reason.

@@ -1,4 +1,4 @@
-//! Suggests the deploy options that would let blocked runs migrate.
+//! Suggests the deploy options and the edits that would let blocked runs migrate.
 
 use super::Plan;
 use crate::program::Program;
@@ -143,6 +143,58 @@ impl Plan {
                 pairs.take(LISTED_MAX).collect::<Vec<_>>().join(" or ")
             ),
         })
+    }
+}
+
+/// Returns what the source of an actor must say so that its instances can move with their data.
+#[must_use]
+pub fn source_remedy(blocker: &Blocker) -> &'static str {
+    match blocker {
+        Blocker::Lost(_) => {
+            "if it was renamed, add the option `formerly: { NEW: \"OLD\" }`; to drop it, raise `version` and add `migrate`, \
+             which must delete it from any nested object"
+        }
+        Blocker::Field(_) => {
+            "give the field an initializer instead, or raise the option `version`, and set the field in `migrate`"
+        }
+        Blocker::Failed(_) => "then deploy again",
+        Blocker::Form(..) => {
+            "deploy it under a new name, or keep only its state with `troupe deploy --restart`"
+        }
+        Blocker::Reference(value) | Blocker::Changed(value)
+            if value.contains("npm:") || value.contains("troupe:") =>
+        {
+            "if the field holds data, raise `version` and build it again in `migrate`; if it holds only a client, list \
+             it in the option `transient`, which discards its value"
+        }
+        Blocker::Reference(value) if value.starts_with("a value") => {
+            "if it was renamed, add `const OLD = NEW` after its declaration; otherwise, or if another class has \
+             taken its place, keep it for this deploy, raise \
+             `version`, and replace the stored values in a `migrate` that refers to it, as in `value instanceof OLD`"
+        }
+        Blocker::Reference(_) | Blocker::Variable { .. } => {
+            "raise `version` and replace the stored function in `migrate`; if a field holds only that function, you can \
+             list it in the option `transient`, which discards its value"
+        }
+        _ => "raise the option `version`, and convert the fields with `migrate`",
+    }
+}
+
+/// Returns what the source of a workflow must say so that its runs can move in `upgrade()`.
+#[must_use]
+pub fn upgrade_remedy(blocker: &Blocker) -> &'static str {
+    match blocker {
+        Blocker::Lost(_) | Blocker::Incompatible(_) => {
+            "keep the variable under its old name; a rename must not also change how it is computed"
+        }
+        Blocker::Variable { .. } => {
+            "if it was renamed, keep its old name; otherwise declare it without a value, and set it after `upgrade()` \
+             with `??=`"
+        }
+        Blocker::Shape(_) => {
+            "keep its initial value, and add the properties after `upgrade()` with `??=`"
+        }
+        _ => "keep the loop and its call of `upgrade()` in the same function",
     }
 }
 

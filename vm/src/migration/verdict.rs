@@ -87,6 +87,7 @@ impl Verdict {
                     },
                     is_converted,
                     reset: Vec::new(),
+                    fields: Vec::new(),
                 })
             }
             _ => Err(Blocker::Unchecked),

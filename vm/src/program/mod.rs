@@ -4,7 +4,9 @@
 
 pub(crate) mod compression;
 mod disassemble;
+mod interfaces;
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
@@ -71,6 +73,8 @@ pub struct Program {
     with_statements: OnceLock<Box<Program>>,
     /// The result of `cached_encoding`.
     encoding: OnceLock<Bytes>,
+    /// The results of `interface`.
+    interfaces: OnceLock<BTreeMap<String, crate::methods::Interface>>,
 }
 
 /// The encoded part of a program.
@@ -219,6 +223,7 @@ impl Program {
             pool: MemoryPool::default(),
             with_statements: OnceLock::new(),
             encoding: OnceLock::new(),
+            interfaces: OnceLock::new(),
         })
     }
 
@@ -234,6 +239,7 @@ impl Program {
                 pool: MemoryPool::default(),
                 with_statements: OnceLock::new(),
                 encoding: OnceLock::new(),
+                interfaces: OnceLock::new(),
             })
         })
     }
@@ -326,9 +332,14 @@ impl Program {
         self.content.workers.iter()
     }
 
-    /// Returns the worker with a name.
+    /// Returns the worker with a name, which can be any of the names of a renamed worker.
     pub fn worker(&self, name: &str) -> Option<&WorkerDefinition> {
-        self.workers().find(|worker| worker.name == name)
+        let is_later = |worker: &&WorkerDefinition| {
+            let later = worker.later_names().unwrap_or_default();
+            later.iter().any(|it| it == name)
+        };
+        let stored = self.workers().find(|worker| worker.name == name);
+        stored.or_else(|| self.workers().find(is_later))
     }
 
     pub(crate) fn definition(&self, index: WorkerIndex) -> Option<&WorkerDefinition> {

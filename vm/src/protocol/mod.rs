@@ -5,6 +5,7 @@
 
 mod calls;
 mod cause;
+mod error_origin;
 mod executed;
 mod invariants;
 mod key;
@@ -17,6 +18,7 @@ mod retries;
 mod rows;
 mod run;
 pub(crate) mod spans;
+pub(crate) mod timestamps;
 mod turn;
 mod unresolved;
 
@@ -26,6 +28,7 @@ pub use calls::{
 };
 pub(crate) use calls::{is_outbox_of, limiter_of};
 pub use cause::{Cause, KeySalt, Renewal};
+pub use error_origin::ErrorOrigin;
 pub(crate) use executed::COMMANDS_MAX;
 pub use executed::Command;
 pub(crate) use invariants::{are_distinct, require};

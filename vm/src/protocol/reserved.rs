@@ -1,5 +1,7 @@
 //! The names and message types through which a run of edition 3 talks to its shard. No worker or method can have them.
 
+use js::data::Data;
+
 /// The receiver of the requests that read and write the stored results of keyed steps.
 pub const STORED_RESULTS: &str = "~results";
 
@@ -17,3 +19,19 @@ pub const INVALID_INPUT: &str = "E-invalid-input";
 
 /// The operator's message to a failed run that continues. Its next reply is the one on which it has failed.
 pub const REVIVED: &str = "revived";
+
+/// The property of a dead letter's message that records what its method has done.
+pub const PROGRESS: &str = "#progress";
+
+/// Returns a message as its sender wrote it.
+#[must_use]
+pub fn without_progress(message: &Data) -> Data {
+    match message {
+        Data::Object(object) if message.property(PROGRESS).is_some() => {
+            let mut properties = object.properties().clone();
+            properties.remove(&PROGRESS.into());
+            Data::object(properties).unwrap_or_default()
+        }
+        _ => message.clone(),
+    }
+}

@@ -27,6 +27,8 @@ pub enum UnresolvedKind {
     OpenCall,
     /// A request may be a retry or a new one, so it may have taken effect too often or too rarely.
     Ambiguous,
+    /// A method had not finished when its run ended or was cancelled.
+    CutOff,
 }
 
 /// Side effects of one kind at one line.
@@ -53,6 +55,7 @@ impl UnresolvedKind {
             UnresolvedKind::Interrupted => "interrupted",
             UnresolvedKind::OpenCall => "open-call",
             UnresolvedKind::Ambiguous => "ambiguous",
+            UnresolvedKind::CutOff => "cut-off",
         }
     }
 }
@@ -65,6 +68,7 @@ impl fmt::Display for Unresolved {
             UnresolvedKind::Interrupted => "outcome unknown and not undone",
             UnresolvedKind::OpenCall => "outcome unknown",
             UnresolvedKind::Ambiguous => "ambiguous retry",
+            UnresolvedKind::CutOff => "cut off",
         };
         write!(out, "{description} at {}", self.at)?;
         if self.count > 1 {
@@ -84,6 +88,15 @@ impl Unresolved {
             count: 1,
             key: None,
         }
+    }
+
+    pub(crate) fn cut_off(method: &str, reason: &str) -> Unresolved {
+        let detail = format!("`{method}` had not finished when {reason}");
+        Unresolved::new(
+            UnresolvedKind::CutOff,
+            format!("method \"{method}\""),
+            detail,
+        )
     }
 
     /// Adds this entry to a list. If the list is full or the entry has no key, it is merged by kind and line.

@@ -21,21 +21,61 @@ pub(super) fn text(failure: &HeapNode, name: &str) -> Option<String> {
 
 /// Returns the id of the failed request. It follows from the request's key, so it stays the same across tries and
 /// migrations, and a late decision cannot reach another request.
+///
+/// A step can fail without a failed request, for example by its timeout. The time of the failure then serves as the id.
 pub(super) fn request_id(failure: &HeapNode) -> Option<u32> {
-    let key = recorded_key(None, &text(failure, "key")?);
+    let Some(key) = text(failure, "key") else {
+        let failed_ms = failure
+            .properties
+            .get(&"failedAt".into())?
+            .value
+            .as_number()?;
+        return Some(failed_ms as u64 as u32);
+    };
+    let key = recorded_key(None, &key);
     key.0.first_chunk().copied().map(u32::from_be_bytes)
 }
 
 impl Tasks {
-    pub(crate) fn backing_off_calls(&self, run: [u8; 16]) -> Vec<BackingOffCall> {
+    /// Returns whether a step or a call has failed, and waits for its next attempt or for the answer to it.
+    pub(crate) fn is_retrying(&self) -> bool {
+        let table = self.table();
+        let failure = |sleep| self.field(self.field(sleep, promise::WAIT)?, FAILURE);
+        let mut sleeps = table.waits.iter().filter(|open| open.kind == wait::SLEEP);
+        sleeps.any(|open| failure(open.promise).is_some())
+            || table.calls.iter().any(|call| {
+                let earlier_sends = (call.number >> CallId::EARLIER_SENDS_SHIFT) as u8;
+                let retries = call.retries.as_deref();
+                earlier_sends > 0 || retries.is_some_and(|it| it.is_backing_off || it.attempts > 1)
+            })
+    }
+
+    /// Iterates over the terms and the error of each backoff.
+    fn backoff_nodes(&self) -> impl Iterator<Item = (&HeapNode, &HeapNode)> {
         let sleeps = self
             .table()
             .waits
             .iter()
             .filter(|open| open.kind == wait::SLEEP);
-        let calls = sleeps.filter_map(|open| {
+        sleeps.filter_map(|open| {
             let terms = self.node(self.node(open.promise)?.slot(promise::WAIT).as_node()?)?;
             let failure = self.node(terms.slot(FAILURE).as_node()?)?;
+            Some((terms, failure))
+        })
+    }
+
+    pub(crate) fn backoff_ids(&self, run: [u8; 16]) -> Vec<CallId> {
+        let ids = self
+            .backoff_nodes()
+            .filter_map(|(_, failure)| request_id(failure));
+        ids.map(|id| CallId::of_backoff(run, id)).collect()
+    }
+
+    pub(crate) fn backing_off_calls(&self, run: [u8; 16]) -> Vec<BackingOffCall> {
+        let of_requests = self
+            .backoff_nodes()
+            .filter(|(_, failure)| text(failure, "key").is_some());
+        let calls = of_requests.filter_map(|(terms, failure)| {
             let number = |name: &str| failure.properties.get(&name.into())?.value.as_number();
             Some(BackingOffCall {
                 call: CallId::of_backoff(run, request_id(failure)?),

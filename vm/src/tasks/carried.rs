@@ -169,6 +169,8 @@ impl Copier<'_> {
         let mut node = original.clone();
         // The sender of a message has been told that the previous run ended.
         node.properties.remove(Key::from(Intrinsic::Sender).slot());
+        // The next run may initialise the fields that a rollback has set aside, whose values would then be stale.
+        node.properties.remove(Key::from(Intrinsic::Fields).slot());
         if node.class == Class::Promise {
             node = node.with_slots([original.slot(promise::RESULT).clone()]);
         }

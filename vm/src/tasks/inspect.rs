@@ -18,7 +18,7 @@ use js::source::{PACKAGE_PREFIX, Position};
 pub(crate) const STACKS_MAX: usize = 100;
 const CALLS_MAX: usize = 50;
 /// The maximum number of promises and scopes that are followed from one wait. A corrupt image may have cycles.
-const LINKS_MAX: usize = 10_000;
+pub(crate) const LINKS_MAX: usize = 10_000;
 /// The maximum length of a source line in characters. A package may be minified.
 const LINE_CHARACTERS_MAX: usize = 200;
 /// The total size after which no further variables are copied.
@@ -72,7 +72,7 @@ pub(crate) fn module_of(file: &str) -> &str {
 
 /// A wait and the suspended calls that depend on it, innermost first.
 pub(crate) struct Chain {
-    waits_for: String,
+    pub(crate) waits_for: String,
     /// The terms of the wait.
     terms: Option<HeapId>,
     /// The source offset at which the wait began, for a wait that no call awaits.
@@ -81,7 +81,7 @@ pub(crate) struct Chain {
 }
 
 impl Tasks {
-    fn field(&self, id: HeapId, at: usize) -> Option<HeapId> {
+    pub(crate) fn field(&self, id: HeapId, at: usize) -> Option<HeapId> {
         self.node(id)?.slot(at).as_node()
     }
 
@@ -168,20 +168,35 @@ impl Tasks {
         })
     }
 
-    /// Returns the calls that depend on a promise through its first listener, then that one's result, and so on.
+    pub(crate) fn listeners(&self, id: HeapId) -> impl Iterator<Item = HeapId> {
+        let slots = self.node(id).into_iter().flat_map(|node| node.slots.iter());
+        slots
+            .skip(promise::LISTENERS)
+            .filter_map(|slot| slot.as_node())
+    }
+
+    pub(crate) fn is_coroutine(&self, listener: HeapId) -> bool {
+        self.node(listener)
+            .is_some_and(|node| node.class != Class::Reaction)
+    }
+
+    /// Returns the calls that depend on a promise through one listener, then that one's result, and so on.
     fn awaiters(&self, first: HeapId) -> Vec<HeapId> {
-        let listener_of = |id: HeapId| self.field(id, promise::LISTENERS);
+        // A callback that precedes an `await` may only observe the outcome.
+        let listener_of = |id: HeapId| {
+            let awaiter = self.listeners(id).find(|it| self.is_coroutine(*it));
+            awaiter.or_else(|| self.field(id, promise::LISTENERS))
+        };
         let listeners =
             std::iter::successors(listener_of(first), |id| listener_of(self.result_of(*id)?));
-        let is_call = |id: &HeapId| {
-            self.node(*id)
-                .is_some_and(|node| node.class != Class::Reaction)
-        };
-        listeners.take(LINKS_MAX).filter(is_call).collect()
+        listeners
+            .take(LINKS_MAX)
+            .filter(|id| self.is_coroutine(*id))
+            .collect()
     }
 
     /// Returns the promise that a listener settles.
-    fn result_of(&self, listener: HeapId) -> Option<HeapId> {
+    pub(crate) fn result_of(&self, listener: HeapId) -> Option<HeapId> {
         const PROMISE_OF_REQUEST: usize = 2;
         match self.node(listener)?.class {
             Class::Reaction => self

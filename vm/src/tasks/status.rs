@@ -10,7 +10,7 @@ use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::data::{Address, Data, FunctionIndex};
 use js::image::layout::{coroutine, promise, wait};
-use js::image::{Class, Slot};
+use js::image::{Class, Flags, Slot};
 
 impl Tasks {
     pub(crate) fn accepts_messages(&self) -> bool {
@@ -20,8 +20,18 @@ impl Tasks {
             Kind::Class {
                 has_concurrent_handlers,
                 ..
-            } => table.ending.is_none() && (has_concurrent_handlers || table.handlers.is_empty()),
+            } => {
+                table.ending.is_none()
+                    && !self.is_deleting()
+                    && (has_concurrent_handlers || table.handlers.is_empty())
+            }
         }
+    }
+
+    /// Returns whether the run is an actor whose deletion is final.
+    pub(crate) fn is_deleting(&self) -> bool {
+        self.node(self.root)
+            .is_some_and(|it| it.has(Flags::DELETES))
     }
 
     /// Returns whether the run waits in `upgrade()` and has no other work, so that its variables are all its state.

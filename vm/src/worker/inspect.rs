@@ -102,6 +102,13 @@ impl Worker {
         self.is_workflow(program) || self.tasks.as_deref().is_some_and(has_last_try)
     }
 
+    /// Returns an id for each step that waits for its next try, with or without a failed request. Ids can repeat; a
+    /// retry ends the oldest backoff that has its id.
+    pub fn backoff_ids(&self) -> Vec<crate::CallId> {
+        let tasks = self.tasks.as_deref();
+        tasks.map_or_else(Vec::new, |it| it.backoff_ids(self.core.identity.run))
+    }
+
     /// Returns the failed requests whose steps wait for their next try.
     pub fn backing_off_calls(&self) -> Vec<crate::BackingOffCall> {
         let tasks = self.tasks.as_deref();

@@ -3,6 +3,7 @@
 //! Its size depends on the blocks that are currently open, not on how long the run has existed. The mailbox, history
 //! and restarts are managed by the host (the caller of this crate).
 
+mod deletion;
 mod inspect;
 mod invariants;
 mod kept_states;

@@ -20,6 +20,12 @@ impl Worker {
         arguments: &[Data],
         limits: &Limits,
     ) -> Option<Result<Data, ScriptError>> {
+        if self.is_deleted() {
+            return Some(Err(ScriptError::new(
+                js::codes::ENDED,
+                "the actor has deleted itself",
+            )));
+        }
         let class = program.definition(self.core.definition)?.class();
         let is_getter =
             class.is_some_and(|class| class.getters.iter().any(|getter| getter == name));
@@ -39,16 +45,23 @@ impl Worker {
         limits: &Limits,
         semantics: Semantics,
         instructions: &mut u64,
-    ) -> Option<Result<Labels, ScriptError>> {
+    ) -> Option<(Labels, Option<ScriptError>)> {
         let function = program.definition(self.core.definition)?.labels()?;
+        if self.is_deleted() {
+            return Some((Labels::new(), None));
+        }
         let rules = (limits, semantics);
+        let mut partial = None;
         // A function that fails here gets a copy, in which for example a BigInt is a string and so a valid label.
         if let Some(tasks) = self.tasks.as_deref()
             && semantics.reads_labels_in_place()
             && let Some(result) = apply_to_state(program, tasks, function, rules, instructions)
-            && let Ok(labels) = labels_of(&result, semantics)
         {
-            return Some(Ok(labels));
+            let (labels, error) = labels_of(&result, semantics);
+            if error.is_none() {
+                return Some((labels, None));
+            }
+            partial = semantics.keeps_valid_labels().then_some((labels, error));
         }
         let state = self.open_states().into_iter().next();
         let state = state.or_else(|| left.cloned())?;
@@ -63,6 +76,12 @@ impl Worker {
             rules,
             instructions,
         );
-        Some(result.and_then(|result| labels_of(&result, semantics)))
+        let (labels, error) = match result {
+            Ok(result) => labels_of(&result, semantics),
+            Err(error) => (Labels::new(), Some(error)),
+        };
+        // The copy has no getters or methods, so it may yield fewer labels, and hide the invalid one.
+        let partial = partial.filter(|(valid, _)| valid.len() >= labels.len());
+        Some(partial.unwrap_or((labels, error)))
     }
 }

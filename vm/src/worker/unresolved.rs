@@ -20,7 +20,22 @@ impl Worker {
     /// restart.
     pub fn abandoned(&self, program: &Program) -> Vec<Unresolved> {
         if let Some(tasks) = &self.tasks {
-            return tasks.abandoned(program);
+            let mut entries = tasks.abandoned(program);
+            // A turn that ends a run, or begins to, reports its methods itself.
+            if program.edition().has_workflows()
+                && self.core.phase != crate::protocol::Phase::Ended
+                && tasks.table().ending.is_none()
+            {
+                let methods = tasks
+                    .table()
+                    .handlers
+                    .iter()
+                    .skip(self.is_workflow(program).into());
+                entries.extend(Unresolved::summary(
+                    methods.map(|it| Unresolved::cut_off(&it.name, "the run was terminated")),
+                ));
+            }
+            return entries;
         }
         let Some(definition) = program.definition(self.core.definition) else {
             return Vec::new();

@@ -226,6 +226,7 @@ impl Restorer<'_> {
         }
         let has_prefixes = system.state().founding_groups.is_some();
         system.restore(&cluster::system::Restored {
+            cut: self.head.cut,
             cluster: self.cluster,
             name: name.to_owned(),
             member: Member {

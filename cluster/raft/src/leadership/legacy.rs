@@ -85,6 +85,7 @@ fn dispatch_of(call: &ServiceCall) -> Dispatch {
         token: None,
         clearance: cluster::dispatch::Clearance::Shared,
         released_ms: None,
+        permit: None,
     }
 }
 
@@ -98,6 +99,7 @@ fn result_of(report: RequestEvent) -> EffectResult {
         RequestEvent::Answer(None)
         | RequestEvent::Error(_)
         | RequestEvent::Unsent(_)
+        | RequestEvent::Renew { .. }
         | RequestEvent::Release(_)
         | RequestEvent::Working { .. }
         | RequestEvent::Progress { .. } => EffectResult::Acknowledged,

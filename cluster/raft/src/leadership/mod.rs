@@ -10,6 +10,7 @@ mod exchange;
 pub(crate) mod history;
 mod incarnations;
 mod legacy;
+mod meters;
 mod outbox;
 mod pause;
 mod program_spans;
@@ -50,6 +51,7 @@ use crate::state_machine::load::Load;
 use crate::state_machine::shard::DriverEvent;
 use crate::state_machine::span_backlog::SpanBacklog;
 use channels::Announced;
+pub use meters::RateMeters;
 use pause::{HeldActions, Phase};
 pub use program_spans::ProgramSpanSink;
 use requests::Requests;
@@ -82,6 +84,8 @@ pub struct DriverParts {
     pub clock: Arc<dyn Clock>,
     /// The `Http` responses that are being forwarded in parts.
     pub streams: Arc<OpenStreams>,
+    /// The rates at which the group's requests leave.
+    pub meters: Arc<RateMeters>,
     /// The client for `Http` requests.
     pub http: Arc<dyn HttpClient>,
     /// The permissions of workers on the bus.

@@ -411,6 +411,18 @@ impl Groups {
         all
     }
 
+    /// Returns the counts of waits by worker in the shards that this node leads, unless one is still indexing them.
+    #[must_use]
+    pub fn wait_counts(&self) -> Option<BTreeMap<Address, cluster::record::WaitCounts>> {
+        let mut all = BTreeMap::<Address, cluster::record::WaitCounts>::new();
+        for reader in readers(&self.router().led()) {
+            for (name, counts) in query::waits::counts(&*reader, None).ok()?? {
+                all.entry(name).or_default().add(&counts);
+            }
+        }
+        Some(all)
+    }
+
     /// Returns the unresolved side effects by worker and kind in the shards that this node leads. Each instance counts
     /// once per line.
     #[must_use]
@@ -544,6 +556,12 @@ impl Groups {
         };
         self.propose_system(vec![command], Duration::from_secs(10))
             .await
+    }
+
+    /// Returns whether `node` is this node or has reported recently.
+    #[must_use]
+    pub fn is_reachable(&self, node: NodeId) -> bool {
+        self.router().is_reachable(node)
     }
 
     /// Returns whether this node leads the system group.

@@ -92,6 +92,7 @@ impl ReplicaOpener {
             incarnation: identity.incarnation,
             group: group.clone(),
             streams: Arc::default(),
+            meters: Arc::default(),
             proposer: proposer.clone(),
             extent: Arc::clone(&machine.extent),
             load: Arc::clone(&machine.load),

@@ -83,6 +83,7 @@ impl Protocol for ShardProtocol {
                 }
                 Command::Install(install) => install.program.len(),
                 Command::InstallShared(install) => install.program.len(),
+                Command::Offer(offer) => offer.route.bytes(),
                 Command::RemovePrograms(removal) => size_of_val(&*removal.programs),
                 Command::Activate(activate) => activate.names.len() * 64,
                 Command::EffectDone(done) => match &done.result {
@@ -116,11 +117,13 @@ impl Protocol for ShardProtocol {
             | Command::Quota(_)
             | Command::LimitService(..)
             | Command::Activate(_)
+            | Command::Offer(_)
             | Command::Erase(_)
             | Command::Prune(_)
             | Command::RemovePrograms(_)
             | Command::DiscardDeadLetter(_)
             | Command::Dismiss(_)
+            | Command::Deadlock(_)
             | Command::ChannelAcked(_)
             // Backups, recovery and the upkeep of the group.
             | Command::Cut(_)

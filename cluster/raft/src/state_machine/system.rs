@@ -144,6 +144,12 @@ impl Protocol for SystemProtocol {
         AROUND
             + match command {
                 SystemCommand::InstallProgram { program } => program.len(),
+                SystemCommand::StartRollout(new) => {
+                    let rules = new.webhooks.iter().flat_map(|it| it.rules.values());
+                    (new.rollout.names.len() + new.origins.len()) * AROUND
+                        + new.rollout.moves.len()
+                        + rules.map(String::len).sum::<usize>()
+                }
                 SystemCommand::StartJob(job) => {
                     job.request.len() + job.selection.as_ref().map_or(0, Bytes::len)
                 }

@@ -217,6 +217,10 @@ impl Program for Recorded {
         self.script.worker(name)
     }
 
+    fn interface(&self, worker: &str) -> Option<&vm::methods::Interface> {
+        self.script.interface(worker)
+    }
+
     fn is_standard(&self) -> bool {
         self.script.is_standard()
     }
@@ -263,6 +267,10 @@ impl Program for Recorded {
     }
 
     /// Disables schedules, because the runs that they started are already in the recording.
+    fn later_names(&self, worker: &str) -> &[String] {
+        self.script.later_names(worker)
+    }
+
     fn schedule(&self, _: &str) -> Option<&Schedule> {
         None
     }

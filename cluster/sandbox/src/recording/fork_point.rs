@@ -39,7 +39,10 @@ impl ForkSetup {
         &self,
         sandbox: &mut Sandbox<CallCollector>,
     ) -> Result<(), RecordingError> {
-        for loaded in self.loaded.iter().filter(|it| it.worker.is_none()) {
+        let mut unstarted = Vec::from_iter(self.loaded.iter().filter(|it| it.worker.is_none()));
+        // Children in different shards reach their limiter in any order, so the fork follows the recorded one.
+        unstarted.sort_by_key(|it| slot_granted_ms(it).unwrap_or(u64::MAX));
+        for loaded in unstarted {
             if let Some(first) = loaded.later.first().filter(|first| first.was_sent)
                 && let Input::Start { config, outbox, .. } = &first.step.input
                 && is_generated(&address(&loaded.instance)?)
@@ -95,4 +98,13 @@ impl ForkSetup {
                     .any(|it| it.call == call && self.has_workflow(it))
         })
     }
+}
+
+/// Returns when history has given the instance a slot of its `limit`.
+fn slot_granted_ms(loaded: &ForkedInstance) -> Option<u64> {
+    let is_limiter = |sender: &str| sender.contains(vm::worker::LIMITER_PREFIX);
+    let mut steps = loaded.later.iter().map(|later| &later.step);
+    steps
+        .find(|step| step.input.from().is_some_and(is_limiter))
+        .map(|step| step.time)
 }

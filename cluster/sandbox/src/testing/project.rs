@@ -42,6 +42,25 @@ impl Project {
         self.events.push(event.clone());
     }
 
+    /// Returns the stored name of a deployed worker, given any of its names.
+    fn stored_name(&self, name: &str) -> Option<&String> {
+        let mut workers = self.workers.iter();
+        let found = workers
+            .find(|(stored, program)| program.worker(name).is_some_and(|it| it.name == **stored));
+        found.map(|(stored, _)| stored)
+    }
+
+    fn stored_address(&self, address: &Address) -> Result<Address, TestError> {
+        let name = self
+            .stored_name(address.name())
+            .map_or(address.name(), String::as_str);
+        Ok(Address::new(
+            address.namespace().clone(),
+            name,
+            address.key(),
+        )?)
+    }
+
     /// Returns the program that an instance runs, or else would start with.
     fn program_of(&self, running: &Running, instance: &Address) -> Option<&Arc<Program>> {
         let own = running
@@ -110,6 +129,7 @@ impl TestWorker {
         let Some(instance) = instance else {
             return Ok(());
         };
+        let instance = &project.stored_address(instance)?;
         let program =
             project
                 .program_of(running, instance)
@@ -167,8 +187,9 @@ impl TestWorker {
     }
 
     /// Sends a client's message to an instance of a project, or to the name of a worker.
-    pub fn send_to(&mut self, to: Address, body: Data) -> Result<(), TestError> {
+    pub fn send_to(&mut self, to: &Address, body: Data) -> Result<(), TestError> {
         if let (Some(project), Some(running)) = (&mut self.project, &mut self.running) {
+            let to = project.stored_address(to)?;
             let to = match project.workers.get(to.name()) {
                 Some(program)
                     if to.key().is_none()
@@ -196,7 +217,7 @@ impl TestWorker {
     pub fn is_deployed(&self, name: &str) -> bool {
         self.project
             .as_ref()
-            .is_some_and(|it| it.workers.contains_key(name))
+            .is_some_and(|it| it.stored_name(name).is_some())
     }
 
     /// Returns whether [`TestWorker::failures`] covers an instance.

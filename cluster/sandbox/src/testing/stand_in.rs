@@ -75,6 +75,10 @@ impl Program for Tested {
         }
     }
 
+    fn interface(&self, worker: &str) -> Option<&vm::methods::Interface> {
+        self.script.as_ref()?.interface(worker)
+    }
+
     fn is_standard(&self) -> bool {
         self.script
             .as_ref()
@@ -134,6 +138,11 @@ impl Program for Tested {
     ) -> bool {
         let script = self.script.as_ref();
         script.is_some_and(|script| script.is_fatal(worker, thrown, limits, semantics))
+    }
+
+    fn later_names(&self, worker: &str) -> &[String] {
+        let script = self.script.as_ref();
+        script.map(|it| it.later_names(worker)).unwrap_or_default()
     }
 
     fn schedule(&self, worker: &str) -> Option<&Schedule> {

@@ -133,7 +133,7 @@ fn literal_options_are_reported_if_the_runtime_rejects_them() {
     let options = [
         "{ zzzzzz: 1 }",
         "{ timeout: '1.5s' }",
-        "{ timeout: '1 s' }",
+        "{ timeout: '1 y' }",
         "{ otherwise: 1 }",
         "{ retry: 3 }",
         "{ priority: 'high' }",
@@ -144,12 +144,13 @@ fn literal_options_are_reported_if_the_runtime_rejects_them() {
         .flat_map(|call| options.map(|options| call.replace('$', options)));
     let times = [
         "'1h30m'",
+        "'30m1h'",
         "'5'",
         "'.5s'",
         "-1",
         "Infinity",
         "null",
-        "`${id} days`",
+        "`${id} months`",
         "`${id}s`",
         "new Date()",
     ];

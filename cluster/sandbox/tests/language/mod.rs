@@ -10,3 +10,4 @@ mod rules;
 mod snapshots;
 mod spans;
 mod stored_tasks;
+mod workflow_options;

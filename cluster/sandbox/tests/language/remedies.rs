@@ -19,6 +19,7 @@ const NOT_RUNNABLE: &[(&str, &str)] = &[
     ("E0313", "only a host can fail to start a run"),
     ("E0314", "a shard queues such messages"),
     ("E0315", "only a stored worker can be damaged"),
+    ("E0380", "a node searches for deadlocks"),
     ("E0319", "`troupe run` does not print labels"),
     ("E0352", "needs a restart with a second script"),
     ("E0406", "needs hundreds of nested brackets"),

@@ -52,6 +52,7 @@ impl Migration for ScriptMigration {
             run: Box::new(ScriptRun::new(&self.program, moved.worker)),
             effects: moved.effects.into_iter().map(effect).collect(),
             is_converted: moved.is_converted,
+            notes: moved.fields.iter().map(ToString::to_string).collect(),
             instructions: moved.used.instructions,
         })
     }

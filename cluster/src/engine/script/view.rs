@@ -27,6 +27,10 @@ impl<'a> RunView<'a> {
         self.read(|_, worker| worker.calls().any(|known| known == call))
     }
 
+    pub(crate) fn waiting(self) -> vm::waiting::Waiting {
+        self.read(|program, worker| worker.waiting(program))
+    }
+
     pub(crate) fn activity(self) -> Activity {
         self.read(|program, worker| worker.activity(program))
     }
@@ -79,8 +83,16 @@ impl<'a> RunView<'a> {
         self.read(|_, worker| worker.has_running_handler())
     }
 
+    pub(crate) fn has_exclusive_handler(self) -> bool {
+        self.read(|_, worker| worker.has_exclusive_handler())
+    }
+
     pub(crate) fn is_backing_off(self, call: vm::CallId) -> bool {
-        self.read(|_, worker| worker.backing_off_calls().iter().any(|it| it.call == call))
+        self.read(|_, worker| worker.backoff_ids().contains(&call))
+    }
+
+    pub(crate) fn schedule_signature(self, name: &str) -> Option<vm::methods::Signature> {
+        self.read(|_, worker| worker.schedule_signature(name))
     }
 
     pub(crate) fn undoes(self) -> bool {
@@ -93,6 +105,18 @@ impl<'a> RunView<'a> {
 
     pub(crate) fn is_workflow(self) -> bool {
         self.read(|program, worker| worker.is_workflow(program))
+    }
+
+    pub(crate) fn is_deleted(self) -> bool {
+        self.read(|_, worker| worker.is_deleted())
+    }
+
+    pub(crate) fn has_used_schedules(self) -> bool {
+        self.read(|_, worker| worker.has_used_schedules())
+    }
+
+    pub(crate) fn cancelled_calls(self) -> Vec<vm::CallId> {
+        self.read(|_, worker| worker.cancelled_calls())
     }
 
     /// Returns the input of a run that has had its first turn.

@@ -34,10 +34,13 @@ pub struct Filter {
     pub program: String,
     /// The code of the last error.
     pub code: Option<String>,
+    /// The reason for the status `waiting`. Earlier releases lack it, so a query must carry it separately.
+    #[serde(skip)]
+    pub wait_state: Option<vm::waiting::WaitState>,
 }
 
 impl Filter {
-    /// Returns whether an instance meets all conditions other than the labels.
+    /// Returns whether an instance meets all conditions other than the labels and the wait state.
     #[must_use]
     pub fn matches(&self, view: &InstanceView) -> bool {
         let code = view.error.as_ref().map(|error| error.code.as_str());

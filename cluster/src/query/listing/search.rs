@@ -170,6 +170,12 @@ impl<'a> Searcher<'a> {
         if candidate.matches == Some(false) {
             return Ok(false);
         }
+        if filter.wait_state.is_some() {
+            self.found.work += READ_WORK;
+            if crate::query::waits::state(self.reader, address)? != filter.wait_state {
+                return Ok(false);
+            }
+        }
         for (name, value) in &filter.labels {
             self.found.work += READ_WORK;
             if self
@@ -289,6 +295,10 @@ impl<'a> Searcher<'a> {
             (_, Some((name, value))) if uses_indexes => {
                 (Kind::Addresses, keys::labelled_in((name, value), namespace))
             }
+            _ if uses_indexes && filter.wait_state > Some(vm::waiting::WaitState::Idle) => (
+                Kind::Addresses,
+                index_keys::with_namespace(&index_keys::WAITS, namespace),
+            ),
             _ => (Kind::Records, keys::instances_of(namespace)),
         };
         let of_worker = |name: &String| {

@@ -1,7 +1,7 @@
 //! `Activate`: deploys worker names from installed programs, and undeploys others.
 //!
 //! Daemons start, and messages queued for a service of the same name go to the worker. An older activation never
-//! overrides a newer one. Running instances keep their program.
+//! overrides a newer one. Running instances keep their program, but the schedules of an undeployed actor are held.
 
 use transport::Address;
 
@@ -18,6 +18,7 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
         return Ok(Outcome::Rejected(rejection));
     }
     workers.routing.programs.evict_replaced();
+    workers.routing.record_signatures(activate)?;
     let names = activate.names.iter();
     let assigned = names.map(|(name, program)| (name, Some(*program)));
     let removed = activate.removed.iter().map(|name| (name, None));
@@ -28,6 +29,7 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
         if program.is_some() {
             workers.settle_schedule(&address)?;
         }
+        let must_hold = program.is_none() && can_hold(workers, &address)?;
         let tick = workers.routing.programs.tick(&address);
         let record = NameRecord {
             program,
@@ -51,8 +53,17 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
         workers.unschedule(tick);
         if let Some(program) = program {
             workers.schedule(&address)?;
+            for alias in workers.routing.assign_aliases(&address)? {
+                requeue(workers, &alias)?;
+            }
+            if workers.routing.set_held(&address, false) {
+                workers.release_due_times(&address)?;
+            }
             serve(workers, &address, program)?;
         } else {
+            if must_hold {
+                workers.routing.set_held(&address, true);
+            }
             workers.routing.records.resume_schedule(&address)?;
             workers
                 .routing
@@ -88,7 +99,18 @@ fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Rejection>
     Ok(None)
 }
 
-fn serve(workers: &mut Workers, name: &Address, program: ProgramId) -> Result<(), ShardError> {
+/// Returns whether a deployed worker is an actor, whose instances can have schedules to hold.
+fn can_hold(workers: &mut Workers, name: &Address) -> Result<bool, ShardError> {
+    if !workers.routing.records.semantics.holds_schedules() {
+        return Ok(false);
+    }
+    let serving = workers.routing.serving(name)?;
+    Ok(serving
+        .is_some_and(|(_, program, facts)| program.edition().has_workflows() && !facts.workflow))
+}
+
+/// Routes the messages again that have waited for a service of this name.
+fn requeue(workers: &mut Workers, name: &Address) -> Result<(), ShardError> {
     let waiting = if workers.routing.records.uses_dispatchers() {
         workers.drain_requests(name)?
     } else {
@@ -97,6 +119,11 @@ fn serve(workers: &mut Workers, name: &Address, program: ProgramId) -> Result<()
     for message in waiting {
         workers.routing.push(Job::Parcel(Parcel::Message(message)));
     }
+    Ok(())
+}
+
+fn serve(workers: &mut Workers, name: &Address, program: ProgramId) -> Result<(), ShardError> {
+    requeue(workers, name)?;
     let facts = workers
         .routing
         .program(program)?

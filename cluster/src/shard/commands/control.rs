@@ -5,6 +5,7 @@
 //! closes the fence at the latest time that any shard reported, and discards work created up to that time.
 //!
 //! Every step may be repeated, and does nothing once its operation is closed. A fence that is never closed expires.
+//! A repeated step returns the counts of the first, so the gateway can add them up.
 
 use transport::{Address, HybridTime, MessageId};
 
@@ -15,6 +16,7 @@ use crate::keys::{self, decode};
 use crate::large;
 use crate::message::{Cancel, Kill};
 use crate::record::{ControlRecord, Fence, InstanceRecord, InstanceStatus};
+use crate::shard::requests::operations::OperationPart;
 use crate::shard::{Routing, ShardError, Workers};
 use crate::store::{prefix_end, successor};
 
@@ -48,11 +50,26 @@ pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome,
         queued += routing.queued_for(name);
     }
     workers.run_queue()?;
-    Ok(Outcome::Controlled(Controlled {
-        time: workers.routing.records.tick(),
+    let records = &mut workers.routing.records;
+    let part = OperationPart::Control(control);
+    if let Some(Outcome::Controlled(first)) = records.recorded_outcome(part)? {
+        queued = first.queued;
+    }
+    let outcome = Outcome::Controlled(Controlled {
+        time: records.tick(),
         queued,
         ..Controlled::default()
-    }))
+    });
+    // These changes empty the queue that they count.
+    if queued > 0
+        && matches!(
+            control.change,
+            ControlChange::Resume | ControlChange::Stop { .. }
+        )
+    {
+        records.record_outcome(part, &outcome)?;
+    }
+    Ok(outcome)
 }
 
 /// Applies a change to a worker's operator controls. Returns false if the operation has already finished.
@@ -138,6 +155,11 @@ pub(super) fn sweep(workers: &mut Workers, sweep: &Sweep) -> Result<Outcome, Sha
         }
         _ => true,
     };
+    let part = OperationPart::Page(sweep.stamp.id, &name, sweep.after.as_ref());
+    if let Some(outcome) = workers.routing.records.recorded_outcome(part)? {
+        workers.run_queue()?;
+        return Ok(outcome);
+    }
     // Write cached instances first, so that the scan and the counts see the changes of this entry.
     workers.write_instances();
     let mut result = Controlled::default();
@@ -147,7 +169,9 @@ pub(super) fn sweep(workers: &mut Workers, sweep: &Sweep) -> Result<Outcome, Sha
     }
     workers.run_queue()?;
     result.time = workers.routing.records.tick();
-    Ok(Outcome::Controlled(result))
+    let outcome = Outcome::Controlled(result);
+    workers.routing.records.record_outcome(part, &outcome)?;
+    Ok(outcome)
 }
 
 fn sweep_page(

@@ -1,7 +1,7 @@
 //! `RetryDeadLetter` and `DiscardDeadLetter`. A retry sends the message once, with its original id.
 
 use transport::Address;
-use vm::Intent;
+use vm::{Data, Intent};
 
 use crate::codes;
 use crate::entries::command::DeadLetterRequest;
@@ -13,7 +13,7 @@ use crate::shard::{Job, Shard, ShardError, Workers};
 
 pub(crate) fn retry(shard: &mut Shard, request: &DeadLetterRequest) -> Result<Outcome, ShardError> {
     with_letter(shard, request, |workers, letter| {
-        let message = Message {
+        let mut message = Message {
             stamp: workers
                 .routing
                 .stamp_after_stop(&letter.message.to, &letter.message.stamp),
@@ -25,9 +25,40 @@ pub(crate) fn retry(shard: &mut Shard, request: &DeadLetterRequest) -> Result<Ou
             },
             ..letter.message
         };
+        mark_due_time(workers, &mut message)?;
         workers.routing.push(Job::Parcel(Parcel::Message(message)));
         workers.run_queue()
     })
+}
+
+/// Wraps the property `schedule` of an actor's due time, so that the method runs even if the schedule is gone. The
+/// runtime of an earlier release takes such a message for an ordinary call. See `runtime/api/schedules.ts`.
+fn mark_due_time(workers: &mut Workers, message: &mut Message) -> Result<(), ShardError> {
+    let routing = &mut workers.routing;
+    if !routing.records.semantics.retries_due_times() || message.from.as_ref() != Some(&message.to)
+    {
+        return Ok(());
+    }
+    let serving = routing.serving(&message.to)?;
+    if serving.is_none_or(|(_, program, _)| program.edition().has_workflows())
+        && let Some(marked) = as_retried(&message.body.data().unwrap_or_default())
+    {
+        message.body.set_data(marked);
+    }
+    Ok(())
+}
+
+fn as_retried(body: &Data) -> Option<Data> {
+    let Data::Object(object) = body else {
+        return None;
+    };
+    let tick = body.property("schedule")?;
+    // A probe has no arguments.
+    tick.as_array().and(body.property("args"))?;
+    let retried = Data::object_from([("retried", tick.clone())]).ok()?;
+    let mut fields = object.properties().clone();
+    fields.insert("schedule".into(), retried);
+    Data::object(fields).ok()
 }
 
 pub(crate) fn discard(
@@ -55,12 +86,7 @@ fn with_letter(
                 format!("this shard has no dead letter {}", request.number),
             )));
         };
-        workers
-            .routing
-            .records
-            .meta
-            .link(keys::DEAD_LETTER, &request.number.to_be_bytes());
-        workers.routing.records.store.delete(&key);
+        workers.routing.records.remove_dead_letter(request.number)?;
         act(workers, letter)?;
         Ok(None)
     })

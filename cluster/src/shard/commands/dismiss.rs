@@ -1,6 +1,8 @@
 //! `Dismiss`: removes an instance's handler errors and unresolved side effects from the problem groups. Its history
 //! still shows them.
 
+use std::cell::Cell;
+
 use crate::codes;
 use crate::entries::command::DismissRequest;
 use crate::entries::outcome::{Outcome, Rejection};
@@ -14,16 +16,23 @@ pub(crate) fn apply(shard: &mut Shard, request: &DismissRequest) -> Result<Outco
             let message = workers.routing.records.wording().no_instance(target);
             return Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)));
         };
+        let is_found = Cell::new(false);
         workers
             .routing
             .records
             .remove_incidents(&instance.record, |group| {
-                request
+                let is_selected = request
                     .problem
                     .as_ref()
-                    .is_none_or(|id| *id == problem_id(group))
+                    .is_none_or(|id| *id == problem_id(group));
+                is_found.set(is_found.get() || is_selected);
+                is_selected
             })?;
         workers.cache.put(handle, instance);
+        if !is_found.get() && workers.routing.records.semantics.counts_bulk_effects() {
+            let message = format!("{target} has no problem to dismiss");
+            return Ok(Some(Rejection::new("E-not-found", message)));
+        }
         Ok(None)
     })
 }

@@ -7,16 +7,56 @@ use transport::Address;
 use crate::codes;
 use crate::entries::command::{Erase, EraseStep};
 use crate::entries::outcome::{Erased, Outcome, Rejection};
-use crate::keys;
 use crate::message::Kill;
 use crate::query;
-use crate::record::{Failure, InstanceStatus};
+use crate::record::{Failure, InstanceStatus, MessageFate};
+use crate::shard::requests::operations::OperationPart;
 use crate::shard::{Records, ShardError, Workers};
 
 /// The maximum number of dead letters or delayed messages that one command examines.
 const LETTERS_PER_COMMAND: usize = 256;
 
+/// The shard adds up the counts, and only the last step returns them: a repeated step looks like the next one.
 pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
+    if !workers.routing.records.semantics.records_operation_counts() {
+        return apply_step(workers, erase);
+    }
+    let part = match erase.step {
+        EraseStep::DeadLetters(_) => OperationPart::LetterErasure(erase.stamp.id),
+        EraseStep::Find | EraseStep::Instance(_) => OperationPart::Erasure(erase.stamp.id),
+    };
+    let earlier = match workers.routing.records.recorded_outcome(part)? {
+        Some(Outcome::Erased(total)) if total.next.is_none() => return Ok(Outcome::Erased(total)),
+        Some(Outcome::Erased(total)) => total,
+        _ => Erased::default(),
+    };
+    let erased = match apply_step(workers, erase)? {
+        Outcome::Erased(erased) => erased,
+        rejection => return Ok(rejection),
+    };
+    let total = Outcome::Erased(Erased {
+        found: earlier.found || erased.found,
+        killed: earlier.killed || erased.killed,
+        steps: earlier.steps + erased.steps,
+        outputs: earlier.outputs + erased.outputs,
+        dead_letters: earlier.dead_letters + erased.dead_letters,
+        next: erased.next,
+    });
+    let uncounted = Outcome::Erased(Erased {
+        next: erased.next,
+        ..Erased::default()
+    });
+    if total != uncounted {
+        workers.routing.records.record_outcome(part, &total)?;
+    }
+    Ok(if erased.next.is_none() {
+        total
+    } else {
+        uncounted
+    })
+}
+
+fn apply_step(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
     let target = &erase.target;
     if let EraseStep::DeadLetters(from) = erase.step {
         return erase_dead_letters(&mut workers.routing.records, target, from).map(Outcome::Erased);
@@ -72,15 +112,31 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
 /// The same step then follows again.
 fn erase_delayed(workers: &mut Workers, erase: &Erase) -> Result<Option<Erased>, ShardError> {
     let count = workers.withdraw_delayed_to(&erase.target, LETTERS_PER_COMMAND)?
-        + workers
-            .take_all_early(&erase.target, LETTERS_PER_COMMAND)?
-            .len();
+        + erase_early(workers, &erase.target)?;
     let results = workers.erase_step_results(&erase.target, LETTERS_PER_COMMAND)?;
     Ok((count + results > 0).then(|| Erased {
         dead_letters: count as u64,
         next: Some(erase.step),
         ..Erased::default()
     }))
+}
+
+/// Removes a page of the messages that wait for the instance's start, and fails their callers. Returns their number.
+fn erase_early(workers: &mut Workers, target: &Address) -> Result<usize, ShardError> {
+    let messages = workers.take_all_early(target, LETTERS_PER_COMMAND)?;
+    let records = &mut workers.routing.records;
+    if records.semantics.keeps_unprocessed_work() {
+        for message in &messages {
+            records.fail_dead_letter_call(message, &unprocessed(target));
+            records.note_message(message, MessageFate::Withdrawn);
+        }
+    }
+    Ok(messages.len())
+}
+
+fn unprocessed(target: &Address) -> Failure {
+    let message = format!("{target} was erased before it processed the message");
+    Failure::new(codes::KILLED, message)
 }
 
 /// Turns the queued messages into dead letters, which fails their callers. A later step removes these letters.
@@ -91,11 +147,7 @@ fn reject_mailbox(workers: &mut Workers, target: &Address) -> Result<(), ShardEr
     let records = &mut workers.routing.records;
     instance.record.mailbox.offered = instance.record.mailbox.first;
     while let Some((_, message)) = records.mailbox_take(&mut instance)? {
-        let cause = Failure::new(
-            codes::KILLED,
-            format!("{target} was erased before it processed the message"),
-        );
-        records.dead_letter(message, cause, None)?;
+        records.dead_letter(message, unprocessed(target), None)?;
     }
     workers.cache.put(handle, instance);
     Ok(())
@@ -110,8 +162,7 @@ fn erase_dead_letters(
     for (number, letter) in query::dead_letters(&*records.store, from, LETTERS_PER_COMMAND)? {
         let message = &letter.message;
         if message.to == *target || message.from.as_ref() == Some(target) {
-            records.meta.link(keys::DEAD_LETTER, &number.to_be_bytes());
-            records.store.delete(&keys::dead_letter(number));
+            records.remove_dead_letter(number)?;
             erased.dead_letters += 1;
         }
         erased.next = Some(number + 1)

@@ -95,11 +95,13 @@ fn message(
     let stamp = routing.stamp_after_stop(&request.to, &gateway.stamp);
     let cause = routing.client_cause(gateway, &request.to)?;
     let span = routing.records.request_span(&gateway.stamp);
+    let mut body = request.body.clone().with_cause(cause).with_span(span);
+    workers.sign_request(&request.to, &mut body)?;
     Ok(Message::new(
         stamp,
         request.from.clone(),
         request.to.clone(),
-        request.body.clone().with_cause(cause).with_span(span),
+        body,
         intent,
     ))
 }

@@ -34,6 +34,7 @@ pub(crate) fn apply(workers: &mut Workers, version: Semantics) -> Result<Outcome
     if records.semantics.indexes_instances() && !records.index.is_enabled() {
         workers.start_indexing();
     }
+    workers.start_indexing_waits()?;
     workers.run_queue()?;
     Ok(Outcome::Done)
 }

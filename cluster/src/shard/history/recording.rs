@@ -318,12 +318,7 @@ impl Records {
         let bytes = keys::encode_record(&letter);
         self.meta.link(keys::DEAD_LETTER, &bytes);
         self.store.put(&keys::dead_letter(number), bytes);
-        while self.meta.dead_letters.len() > self.limits.dead_letters {
-            let oldest = self.meta.dead_letters.first;
-            self.store.delete(&keys::dead_letter(oldest));
-            self.meta.dead_letters.first += 1;
-        }
-        Ok(())
+        self.evict_dead_letters()
     }
 
     /// Adds a value to the output of a root instance.

@@ -19,6 +19,9 @@ use crate::shard::{Records, ShardError, Workers};
 /// The maximum number of history steps and output values that one job removes.
 const RETIRED_PER_JOB: u64 = 256;
 
+/// How long the removal of an instance is postponed while its mailbox has messages.
+const POSTPONED_MS: u64 = 60 * 60 * 1000;
+
 impl Workers {
     /// Sets the retention timer of a run that ends now.
     pub(in crate::shard) fn set_retention_timer(
@@ -83,6 +86,18 @@ impl Workers {
                 instance: instance_address,
                 ended_ms,
             });
+        } else if ended && record.mailbox.waiting > 0 && records.semantics.deletes_actors() {
+            // A pause or a backlog has kept these messages from starting the next run.
+            let due_ms = records.now_ms.saturating_add(POSTPONED_MS);
+            self.timers.set(
+                &mut *records.store,
+                TimerKind::Retire,
+                record.slot,
+                ended_ms,
+                due_ms,
+                address,
+            );
+            self.cache.put(handle, instance);
         } else if ended && !self.routing.keeps_state(&instance)? {
             self.remove_instance(handle, &instance)?;
         } else {

@@ -23,6 +23,7 @@ impl Workers {
         records.note_message(&message, MessageFate::Waiting);
         let to = message.to.clone();
         let bytes = keys::encode_record(&(due_ms, message));
+        records.index.waits.count_early(&to, 1);
         records.meta.link(keys::EARLY, &bytes);
         if let Some(quota) = records.quotas.get_mut(to.namespace()) {
             quota.written_bytes += bytes.len() as u64;
@@ -42,6 +43,7 @@ impl Workers {
         store.delete(&key);
         self.timers
             .cancel(store, TimerKind::Early, 0, number, due_ms);
+        self.routing.records.index.waits.count_early(to, -1);
         Ok(Some(message))
     }
 

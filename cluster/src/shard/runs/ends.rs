@@ -56,6 +56,9 @@ impl Workers {
                 Ok(())
             }
             End::Completed(result) => {
+                if instance.view().is_deleted() {
+                    self.routing.records.note_deletion(instance)?;
+                }
                 self.end_run(instance, InstanceStatus::Completed, Some(&result), None)
             }
             End::KilledSelf => self.end_run(instance, InstanceStatus::Killed, None, None),

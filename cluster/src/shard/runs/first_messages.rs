@@ -80,10 +80,14 @@ impl Workers {
         let oldest = self.routing.records.mailbox_take(&mut instance)?;
         let last = LastRun::of(&instance.record);
         self.cache.put(handle, instance);
-        let Some((number, message)) = oldest else {
+        let Some((number, mut message)) = oldest else {
             return Ok(());
         };
         let address = message.to.clone();
+        // A deploy may have replaced the program to which the message was routed before it waited.
+        if self.routing.records.semantics.deletes_actors() && !is_generated(&address) {
+            message.program = self.routing.programs.active(&address).or(message.program);
+        }
         self.start_next_run(&last, message, Some(number))?;
         if let Some((handle, mut instance)) = self.take(&address)? {
             self.routing.queue_wake(&mut instance);
@@ -110,6 +114,13 @@ impl Workers {
                 return self.routing.records.dead_letter(message, cause, None);
             }
             _ => {}
+        }
+        if last.status == InstanceStatus::Completed
+            && self
+                .routing
+                .withdraw_orphaned_time(&message, last.program)?
+        {
+            return Ok(());
         }
         if self.is_from_killed_run(last, &message)? {
             let reason = format!(
@@ -181,6 +192,9 @@ impl Workers {
             .program
             .or_else(|| self.routing.programs.active(&message.to));
         if let Some(program) = known.filter(|_| !self.routing.records.names_lost_run(&message)) {
+            if self.routing.withdraw_orphaned_time(&message, program)? {
+                return Ok(());
+            }
             let worker = message.to.name().to_owned();
             return self.start_by_message(message, program, &worker, None);
         }

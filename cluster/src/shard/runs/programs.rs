@@ -4,6 +4,7 @@
 //! activations, in order.
 
 mod migrations;
+mod name_changes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use crate::keys::{self, decode};
 use crate::message::ProgramId;
 use crate::program::storage;
 use crate::program::{check_semantics, invalid};
+use crate::query::NameChanges;
 use crate::record::{NameRecord, Tick};
 use crate::shard::{Routing, ShardError};
 use crate::store::{StateRead, StateStore};
@@ -38,6 +40,7 @@ pub(crate) struct Programs {
     engine: Arc<dyn Engine>,
     loaded: BTreeMap<ProgramId, Loaded>,
     names: BTreeMap<Namespace, BTreeMap<String, NameRecord>>,
+    changes: NameChanges,
 }
 
 impl Programs {
@@ -49,6 +52,7 @@ impl Programs {
             engine,
             loaded: BTreeMap::new(),
             names: BTreeMap::new(),
+            changes: crate::query::name_changes(store)?,
         };
         for (key, bytes) in crate::shard::scan_all(store, keys::NAME)? {
             let (namespace, name, record): (Namespace, String, NameRecord) = decode(&key, &bytes)?;
@@ -160,6 +164,13 @@ impl Programs {
         record.is_some_and(|record| record.program.is_none())
     }
 
+    /// Returns whether an activation after `version` has assigned the name of an address.
+    pub(crate) fn is_newer(&self, address: &Address, version: u64) -> bool {
+        let names = self.names.get(address.namespace());
+        let record = names.and_then(|names| names.get(address.name()));
+        record.is_some_and(|record| record.version > version)
+    }
+
     /// Returns the timer of a name's schedule.
     pub(crate) fn tick(&self, address: &Address) -> Option<Tick> {
         let names = self.names.get(address.namespace())?;
@@ -211,6 +222,9 @@ impl Programs {
     /// Adds the names to the state hash. Programs need no hashing, because their ids are content hashes.
     pub(crate) fn hash(&self, hasher: &mut blake3::Hasher) {
         hasher.update(&keys::encode_record(&self.names));
+        if self.changes != NameChanges::default() {
+            hasher.update(&keys::encode_record(&self.changes));
+        }
     }
 }
 

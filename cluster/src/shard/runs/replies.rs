@@ -71,7 +71,7 @@ impl Workers {
             .retry_replies
             .iter()
             .any(|kept| kept.intent == message.intent);
-        if waits && is_first {
+        if (waits || message.body.returned().is_some()) && is_first {
             self.routing
                 .records
                 .note_message(&message, MessageFate::Waiting);
@@ -91,6 +91,9 @@ impl Workers {
         message: Message,
         status: InstanceStatus,
     ) -> Result<(), ShardError> {
+        if message.body.returned().is_some() {
+            return self.routing.abandon_returned(message);
+        }
         // An error reply to an ended run is of no use. Before version 3 it became a dead letter.
         let semantics = self.routing.records.semantics;
         if semantics.reports_missing_replies() && matches!(message.body.data(), Ok(Data::Error(_)))

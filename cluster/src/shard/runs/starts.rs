@@ -86,6 +86,7 @@ impl Workers {
         mut spawn: Spawn,
         started_by: StartedBy,
     ) -> Result<Result<(), Failure>, ShardError> {
+        spawn.program = self.routing.program_for(&spawn)?;
         let program = match self.routing.installed(spawn.program)? {
             Ok(program) => program,
             Err(cause) => return Ok(Err(cause)),

@@ -81,10 +81,14 @@ impl Records {
     /// Returns the side effects that a loaded run leaves unresolved if it ends now.
     fn abandoned(&self, instance: &Instance) -> Vec<vm::Unresolved> {
         let is_running = instance.record.status == InstanceStatus::Running;
-        if is_running && self.semantics.tracks_sagas() {
-            return instance.view().abandoned();
+        if !is_running || !self.semantics.tracks_sagas() {
+            return Vec::new();
         }
-        Vec::new()
+        let mut entries = instance.view().abandoned();
+        entries.retain(|it| {
+            it.kind != vm::UnresolvedKind::CutOff || self.semantics.accounts_for_methods()
+        });
+        entries
     }
 }
 

@@ -212,6 +212,7 @@ fn dispatch_of(records: &Records, request: &RequestRecord) -> Result<Dispatch, S
         token,
         clearance: Clearance::Shared,
         released_ms: None,
+        permit: None,
     })
 }
 

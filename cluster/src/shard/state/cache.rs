@@ -13,8 +13,8 @@ use crate::engine::{Run, RunView};
 use crate::hash;
 use crate::invariants::{Violation, require};
 use crate::keys;
-use crate::record::{InstanceRecord, InstanceStatus};
-use crate::shard::state::index::Facets;
+use crate::record::{InstanceRecord, InstanceStatus, WaitRecord};
+use crate::shard::state::index::{Facets, Index};
 use crate::shard::state::instance_counts::{Counts, Tally};
 use crate::shard::state::slot_map::SlotMap;
 use crate::shard::state::stored::Stored;
@@ -52,6 +52,8 @@ pub(crate) struct Instance {
     tally: Option<Tally>,
     /// Its indexed properties when it was last read or written.
     facets: Option<Facets>,
+    /// Its entry in the index of waits.
+    waits: Option<Box<WaitRecord>>,
     /// Its approximate memory use when it was last read or written, in bytes.
     weight: usize,
     /// The encoded size of the run and its memory use, when they were last measured.
@@ -108,6 +110,7 @@ impl Instance {
             stored: Stored::default(),
             tally: None,
             facets: None,
+            waits: None,
             weight: 0,
             measured: None,
             used: true,
@@ -147,6 +150,29 @@ impl Instance {
         self.run.as_ref().map(|run| run.view()).unwrap_or_default()
     }
 
+    /// Returns the entry that the instance should have in the index of waits.
+    pub(in crate::shard) fn current_waits(&self, now_ms: u64) -> Option<WaitRecord> {
+        let waiting = self.run.as_ref().map(|run| run.view().waiting());
+        WaitRecord::next(self.waits.as_deref(), &self.record, waiting, now_ms)
+    }
+
+    pub(in crate::shard) fn set_waits(
+        &mut self,
+        index: &mut Index,
+        store: &mut dyn StateStore,
+        now: Option<WaitRecord>,
+    ) {
+        if self.waits.as_deref() != now.as_ref() {
+            index.update_waits(
+                store,
+                &self.record.address,
+                self.waits.as_deref(),
+                now.as_ref(),
+            );
+            self.waits = now.map(Box::new);
+        }
+    }
+
     /// Returns whether the instance can accept a message now.
     pub(crate) fn is_open(&self) -> bool {
         !self.record.holds_inputs() && self.run.as_ref().is_some_and(|run| run.accepts_messages())
@@ -179,6 +205,9 @@ impl InstanceCache {
         instance.record.is_changed = false;
         instance.tally = Some(Tally::of(&instance.record));
         instance.facets = Some(Facets::of(&instance.record));
+        if instance.record.status == InstanceStatus::Running {
+            instance.waits = crate::query::waits::record(store, address)?.map(Box::new);
+        }
         instance.stored = stored;
         instance.weight = instance.weigh();
         self.bytes += instance.weight;
@@ -225,6 +254,9 @@ impl InstanceCache {
         records
             .index
             .update(store, (&key, address), instance.facets.as_ref(), None);
+        records
+            .index
+            .update_waits(store, address, instance.waits.as_deref(), None);
         instance.stored.delete(store, &key);
         self.bytes -= instance.weight;
         self.out -= 1;
@@ -275,6 +307,10 @@ impl InstanceCache {
                 facets.as_ref(),
             );
             instance.facets = facets;
+            if records.index.waits.progress.covers(&key) {
+                let waits = instance.current_waits(records.now_ms);
+                instance.set_waits(&mut records.index, store, waits);
+            }
         }
     }
 

@@ -42,6 +42,22 @@ impl Records {
             .try_for_each(|error| self.add_error(record, ProblemKind::Retrying, error))
     }
 
+    /// Replaces the error of the instance's labels.
+    pub(in crate::shard) fn set_label_error(
+        &mut self,
+        record: &InstanceRecord,
+        message: Option<&str>,
+    ) -> Result<(), ShardError> {
+        if !self.semantics.keeps_valid_labels() {
+            return Ok(());
+        }
+        let Some(message) = message else {
+            return self.remove_incidents(record, |group| group.kind == ProblemKind::BadLabel);
+        };
+        let error = Failure::new(vm::codes::BAD_LABELS.code, message);
+        self.add_error(record, ProblemKind::BadLabel, &error)
+    }
+
     fn add_error(
         &mut self,
         record: &InstanceRecord,
@@ -178,6 +194,8 @@ impl Records {
 }
 
 fn group_of(record: &InstanceRecord, entry: &Unresolved) -> ProblemKey {
+    // A method has a name instead of a line. Without a group of its own, its report would replace that of another.
+    let is_method = entry.kind == vm::UnresolvedKind::CutOff;
     ProblemKey {
         worker: record.address.without_key(),
         kind: ProblemKind::Unresolved,
@@ -185,6 +203,7 @@ fn group_of(record: &InstanceRecord, entry: &Unresolved) -> ProblemKey {
         location: entry
             .at
             .rsplit_once(':')
-            .and_then(|(file, line)| Some((truncated(file).to_owned(), line.parse().ok()?))),
+            .and_then(|(file, line)| Some((truncated(file).to_owned(), line.parse().ok()?)))
+            .or_else(|| is_method.then(|| (truncated(&entry.at).to_owned(), 0))),
     }
 }

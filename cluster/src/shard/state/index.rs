@@ -4,6 +4,8 @@
 //! batched. They match the stored records up to the key that the initial build has reached. A turn that changes neither
 //! the status, the error nor a label writes nothing here.
 
+mod waits;
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -118,6 +120,7 @@ pub(crate) struct Index {
     growth: BTreeMap<ProblemKey, i64>,
     /// The change in the number of running instances during this entry, by the key of that number.
     running: BTreeMap<Vec<u8>, i64>,
+    pub(in crate::shard) waits: waits::WaitIndex,
 }
 
 impl Index {
@@ -126,6 +129,7 @@ impl Index {
             progress: query::index_progress(store)?,
             growth: BTreeMap::new(),
             running: BTreeMap::new(),
+            waits: waits::WaitIndex::load(store)?,
         })
     }
 
@@ -213,6 +217,7 @@ impl Index {
         store: &mut dyn StateStore,
         semantics: vm::Semantics,
     ) -> Result<(), ShardError> {
+        self.waits.write(store)?;
         let changes = std::mem::take(&mut self.running).into_iter();
         for (key, change) in
             changes.filter(|(_, change)| *change != 0 && semantics.counts_programs())

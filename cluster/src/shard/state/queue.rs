@@ -59,6 +59,8 @@ pub(crate) enum Job {
     Limiter { limiter: Address, group: u64 },
     /// Continue the initial build of the instance indexes.
     Index,
+    /// Continue the initial build of the index of waits.
+    IndexWaits,
 }
 
 impl Job {
@@ -83,7 +85,7 @@ impl Job {
                 limiter: target, ..
             } => Some(target),
             // Retention has no target, so that it frees storage even while the worker is paused or over its quota.
-            Job::Retire { .. } | Job::Count | Job::Index => None,
+            Job::Retire { .. } | Job::Count | Job::Index | Job::IndexWaits => None,
         }
     }
 }

@@ -16,7 +16,7 @@ const KEPT_MS: u64 = 100 * 24 * 60 * 60 * 1000;
 /// Work whose keys derive from its identity. Variants are only ever appended: they are hashed.
 #[derive(Clone, Copy, Serialize)]
 pub(in crate::shard) enum Work<'a> {
-    /// The run of a workflow.
+    /// The run of a workflow, or that of an actor up to its deletion.
     Run(&'a Address),
     /// A client's request, by the cause of its first round.
     Request([u8; 16]),

@@ -189,10 +189,13 @@ fn encode_segments(
     let snapshot_bytes = snapshot.as_ref();
     let snapshot_bytes = snapshot_bytes.map(|all| all.iter().map(Bytes::len).sum::<usize>());
     let config = record.config.bytes();
-    let config_bytes = keys::encode_record(&config.len()).slice(1..);
+    // The tenant is the only part of the lineage that a record keeps.
+    let tenant = record.config.stored_tenant();
+    let length = keys::encode_record(&(tenant.len() + config.len()));
+    let config_head = Bytes::from([&length[1..], &tenant[..]].concat());
 
     let mut segments = snapshot.unwrap_or_default();
     segments.insert(0, keys::encode_record(&(leading, snapshot_bytes)));
-    segments.extend([config_bytes, config.clone(), trailing]);
+    segments.extend([config_head, config.clone(), trailing]);
     (segments, summary)
 }

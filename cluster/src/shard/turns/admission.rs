@@ -4,7 +4,7 @@
 //! a run, and a caller or watching parent learns of that. `commands::control` and `commands::quota` set the rules.
 
 use transport::{Address, Stamp};
-use vm::Intent;
+use vm::{Data, Intent};
 
 use crate::address::is_limiter;
 use crate::codes;
@@ -150,15 +150,28 @@ impl Routing {
         Ok(if is_earlier { to } else { program })
     }
 
+    /// Returns the body of the dead letter for a start. That of a workflow has the input, so that a retry starts it.
+    fn letter_of_start(&mut self, spawn: &Spawn) -> Result<Body, ShardError> {
+        if !self.records.semantics.keeps_unprocessed_work() {
+            return Ok(Body::default());
+        }
+        let program = self.program(spawn.program)?;
+        let facts = program.and_then(|program| program.worker(&spawn.worker));
+        if !facts.is_some_and(|facts| facts.workflow) {
+            return Ok(Body::default());
+        }
+        let message = Data::object_from([
+            ("type", Data::text(vm::reserved::START)),
+            ("input", spawn.config.data().unwrap_or_default()),
+        ]);
+        let body = message.map(Body::from_data).unwrap_or_default();
+        Ok(body.with_cause(spawn.config.cause()))
+    }
+
     /// Notifies the watcher of a start that will not happen, and records a dead letter.
     fn reject_spawn(&mut self, spawn: Spawn, cause: Failure) -> Result<(), ShardError> {
-        let notice = Message::new(
-            spawn.stamp,
-            None,
-            spawn.child,
-            Body::default(),
-            Intent::Send,
-        );
+        let body = self.letter_of_start(&spawn)?;
+        let notice = Message::new(spawn.stamp, None, spawn.child, body, Intent::Send);
         let is_killed = cause.code == codes::KILLED;
         if let Some(watcher) = spawn.watcher {
             let (status, error) = if is_killed {

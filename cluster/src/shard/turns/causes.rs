@@ -170,7 +170,7 @@ fn is_random_uuid(key: &str) -> bool {
         })
 }
 
-fn in_round(first: Cause, round: u64) -> Cause {
+pub(in crate::shard) fn in_round(first: Cause, round: u64) -> Cause {
     if round == 0 {
         return first;
     }

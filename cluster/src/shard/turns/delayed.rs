@@ -45,6 +45,14 @@ impl Workers {
         let Some(mut message) = self.take_delayed(to, number)? else {
             return Ok(());
         };
+        self.routing.sign_delayed(&mut message)?;
+        // The held schedule of a run ends with that run.
+        if message.from.is_some() && self.is_running(to)? != Some(true) {
+            self.routing
+                .records
+                .note_message(&message, MessageFate::Withdrawn);
+            return Ok(());
+        }
         // A kill of all instances recognises the work that it discards by its time.
         if self.routing.stop_covering(to, &message.stamp).is_none() {
             message.stamp.time = self.routing.records.tick();

@@ -83,7 +83,7 @@ impl Workers {
             && self.is_outdated_actor(&instance.record)?
         {
             self.put_back(found);
-            self.follow_deploy(&message.to)?;
+            self.follow_before_method(&message.to, Some(&message.body))?;
             found = self.take(&message.to)?;
         }
         match found {
@@ -327,7 +327,8 @@ impl Records {
 
 impl Routing {
     /// Sends a parcel to another shard, or to this shard's run queue.
-    pub(crate) fn send(&mut self, parcel: Parcel) -> Result<(), ShardError> {
+    pub(crate) fn send(&mut self, mut parcel: Parcel) -> Result<(), ShardError> {
+        self.programs.readdress(&mut parcel);
         let bytes = match &parcel {
             Parcel::Message(message) => message.body.bytes().len(),
             Parcel::Spawn(spawn) => spawn.config.bytes().len(),

@@ -11,7 +11,7 @@ use crate::codes;
 use crate::engine::{Effect, Target};
 use crate::hash::Parts;
 use crate::limits::PARCEL_BYTES_MAX;
-use crate::message::{Body, Cancel, ChildCall, Kill, Message, Parcel, Spawn};
+use crate::message::{Body, Caller, Cancel, ChildCall, Kill, Message, Parcel, Spawn};
 use crate::record::{Fact, Failure, InstanceRecord, TimerRecord};
 use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
@@ -38,7 +38,10 @@ impl Workers {
     ) -> Result<EffectsSummary, ShardError> {
         let (at, count) = (self.routing.records.time_of_turn(), effects.len() as u32);
         let hash = effects_hash(&effects);
-        for (ordinal, effect) in effects.into_iter().enumerate() {
+        for (ordinal, mut effect) in effects.into_iter().enumerate() {
+            if self.routing.records.semantics.guards_calls() {
+                super::methods::sign_due_time(instance, &mut effect);
+            }
             let record = &mut *instance.record;
             match effect {
                 Effect::SetTimer { timer, at_ms } => {
@@ -138,6 +141,23 @@ impl Records {
     }
 }
 
+/// Gives the message of a child its tenant. Only the home shard of a name knows whether it is that of a service.
+fn for_tenant(body: Body, sender: &InstanceRecord, to: &Address) -> Body {
+    // A child of the same worker would wait for the slot that its parent holds.
+    let is_recursive = || {
+        sender
+            .watcher
+            .as_ref()
+            .is_some_and(|parent| parent.name() == sender.address.name())
+    };
+    body.with_tenant(
+        sender
+            .config
+            .tenant()
+            .filter(|_| !(is_limiter(to) && is_recursive())),
+    )
+}
+
 impl Routing {
     fn send_effect(
         &mut self,
@@ -149,7 +169,7 @@ impl Routing {
         match effect {
             Effect::Send { to, body, intent } => {
                 let to = match to {
-                    Some(to) => resolve(record, &to).map(Some),
+                    Some(to) => resolve(record, &to).map(|to| Some(self.programs.stored(to))),
                     None => Ok(record.outbox.clone()),
                 };
                 let to = match to {
@@ -159,7 +179,11 @@ impl Routing {
                 self.records
                     .emit_sent(&record.address, stamp.id, to.as_ref(), (&body, intent));
                 if let Some(limiter) = to.as_ref().filter(|to| is_limiter(to)) {
-                    self.records.store_slot_request(record, limiter, &body);
+                    self.records.store_slot_request(
+                        record,
+                        limiter,
+                        &for_tenant(body.clone(), record, limiter),
+                    );
                 }
                 self.records.note_reply(intent, &record.address)?;
                 match to {
@@ -242,9 +266,13 @@ impl Routing {
     fn start_child(
         &mut self,
         parent: &InstanceRecord,
-        spawn: Spawn,
+        mut spawn: Spawn,
         call: Option<CallId>,
     ) -> Result<(), ShardError> {
+        if self.records.semantics.inherits_tenants() {
+            let tenant = Caller::new(Some(&parent.address), None, &parent.config).group;
+            spawn.config = spawn.config.with_tenant(Some(tenant));
+        }
         self.records.emit_event(|| Event::Spawned {
             parent: parent.address.clone(),
             child: spawn.child.clone(),
@@ -264,6 +292,11 @@ impl Routing {
         to: Address,
         (body, mut intent): (Body, Intent),
     ) -> Result<(), ShardError> {
+        let mut body = for_tenant(body, record, &to);
+        if to == record.address {
+            self.separate_due_time(record, &mut body)?;
+        }
+        self.sign_call(record, &to, &mut body, intent)?;
         // The dispatcher derives the timeout of an attempt from the stamp, which can be ahead of the turn's time.
         if let Intent::Request(call, options) = &mut intent
             && call.aborts_attempts()

@@ -13,6 +13,7 @@ impl Records {
     pub(super) fn report_handler_errors(
         &mut self,
         record: &InstanceRecord,
+        interface: Option<&vm::methods::Interface>,
         remarks: &mut Remarks,
         log: &mut FactLog,
     ) -> Result<(), ShardError> {
@@ -20,7 +21,7 @@ impl Records {
             self.add_handler_error(record, &failed.error)?;
             if let Some(message) = message {
                 let namespace = record.address.namespace();
-                let letter = Message {
+                let mut letter = Message {
                     stamp: Stamp {
                         id: MessageId(message.id),
                         cause: None,
@@ -36,6 +37,9 @@ impl Records {
                     body: Body::from_data(message.body).with_cause(Some(message.cause)),
                     intent: Intent::Send,
                 };
+                if let Some(interface) = interface.filter(|_| self.semantics.guards_calls()) {
+                    letter.body.sign_for(interface);
+                }
                 self.dead_letter(letter, failed.error.clone(), Some(record.step))?;
             }
             log.add_handler_error(failed);

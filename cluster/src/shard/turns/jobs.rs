@@ -30,14 +30,22 @@ impl Workers {
             Job::Tick(name) => self.tick_schedule(&name),
             Job::Count => self.count_more(),
             Job::Index => self.index_more(),
+            Job::IndexWaits => self.index_more_waits(),
             Job::Limiter { limiter, group } => self.advance_rate_window(limiter, group),
             Job::Overdue { instance, run } => self.end_overdue(&instance, run),
             reading @ (Job::Unread(_) | Job::Renew(_)) => self.run_reactive_job(reading),
         }
     }
 
-    fn run_parcel(&mut self, parcel: Parcel) -> Result<(), ShardError> {
+    fn run_parcel(&mut self, mut parcel: Parcel) -> Result<(), ShardError> {
+        // The sender's shard may not have known the alias yet, and the stored name can belong to another shard.
+        if self.routing.programs.readdress(&mut parcel)
+            && !self.routing.records.is_home_of(parcel.target())
+        {
+            return self.routing.send(parcel);
+        }
         match parcel {
+            Parcel::Message(message) if self.hold_due_time(&message) => Ok(()),
             Parcel::Message(message) => self.deliver(message),
             Parcel::Spawn(spawn) => self.spawn(spawn),
             Parcel::Kill(kill) => self.kill(kill),

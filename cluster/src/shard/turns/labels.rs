@@ -60,6 +60,9 @@ impl Records {
         if before == *now {
             return Ok(());
         }
+        if before.error != now.error {
+            self.set_label_error(instance, now.error.as_deref())?;
+        }
         let address = &instance.address;
         for label in &before.labels {
             if now.labels.get(label.0) != Some(label.1) {

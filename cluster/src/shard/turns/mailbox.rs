@@ -75,7 +75,7 @@ impl Workers {
 
     /// Delivers the oldest mailbox message that has not been offered yet.
     pub(crate) fn wake(&mut self, address: &Address) -> Result<(), ShardError> {
-        self.follow_deploy(address)?;
+        self.follow_before_method(address, None)?;
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };

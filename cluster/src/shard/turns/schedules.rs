@@ -3,6 +3,7 @@
 //! The next time is part of the state, so each time starts at most one run, despite restarts and elections. Missed
 //! times are determined by shard time, never by a node's clock.
 
+mod held;
 mod missed;
 
 use transport::Address;

@@ -7,6 +7,7 @@
 use transport::{Address, HopKind, Stamp};
 use vm::Intent;
 
+use super::called_bugs;
 use super::events::Event;
 use super::kept_input::KeptInput;
 use super::trigger::TurnTrigger;
@@ -36,7 +37,8 @@ impl Workers {
             records.put_kept_input(&instance.record, &kept);
         }
         records.store_frame(&mut instance);
-        records.mark_suspended(&mut instance, thrown.failure);
+        let explained = called_bugs::explained(trigger, &thrown.failure);
+        records.mark_suspended(&mut instance, explained.unwrap_or(thrown.failure));
         self.cache.put(handle, instance);
     }
 
@@ -69,7 +71,7 @@ impl Workers {
         &mut self,
         address: &Address,
         stamp: &Stamp,
-        decision: Body,
+        mut decision: Body,
     ) -> Result<(), ShardError> {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
@@ -77,6 +79,8 @@ impl Workers {
         if instance.record.backoff_until_ms != Some(UNTIL_RESUMED) {
             return self.catch_up(handle, instance);
         }
+        self.routing
+            .resend_returned(&mut instance.record, &mut decision)?;
         instance.record.backoff_until_ms = Some(UNTIL_CAUGHT_UP);
         instance.record.error = None;
         let has_steps = self
@@ -86,6 +90,11 @@ impl Workers {
             .records_steps();
         let decision = match self.routing.records.kept_input(&instance.record)? {
             Some(KeptInput::Refusal) => Body::from_data(vm::Data::text(vm::reserved::REVIVED)),
+            Some(KeptInput::Reply) if has_steps => {
+                let reply = instance.record.retry_replies.first_mut();
+                let message = reply.and_then(|reply| called_bugs::decide(reply, &decision));
+                message.map_or(decision, Body::from_data)
+            }
             _ if has_steps && !self.routing.records.is_unstarted(&instance.record)? => decision,
             _ => return self.catch_up(handle, instance),
         };
@@ -129,6 +138,8 @@ impl Workers {
         trigger: TurnTrigger,
     ) -> Result<(), ShardError> {
         if !self.routing.records.is_unstarted(&instance.record)? {
+            self.routing.load_run(&mut instance)?;
+            super::methods::refuse_returned(&mut instance);
             self.routing.release_held(&mut instance)?;
             return self.turn(handle, instance, &trigger);
         }

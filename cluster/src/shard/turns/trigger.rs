@@ -3,7 +3,7 @@
 use transport::Stamp;
 use vm::{CallId, Intent};
 
-use crate::message::Message;
+use crate::message::{Body, Message};
 use crate::record::TurnInput;
 
 /// The input of a turn, with its stamp and delivery details.
@@ -14,6 +14,8 @@ pub(crate) struct TurnTrigger {
     /// The mailbox position of the message, to which it returns if it is deferred.
     pub number: Option<u64>,
     pub started_run: bool,
+    /// The body of a call before it was adapted to its method. A deferred call may meet another version.
+    pub as_sent: Option<Box<Body>>,
 }
 
 impl TurnTrigger {
@@ -33,6 +35,7 @@ impl TurnTrigger {
             hops: 0,
             number: None,
             started_run: false,
+            as_sent: None,
         }
     }
 
@@ -59,6 +62,7 @@ impl TurnTrigger {
             hops: message.hops,
             number: None,
             started_run: matches!(message.intent, Intent::StartedRun(_)),
+            as_sent: None,
         }
     }
 
@@ -92,8 +96,27 @@ impl TurnTrigger {
                 body,
                 call,
             },
+            as_sent: None,
             ..*self
         })
+    }
+
+    /// Returns the same call with the message that its method gets.
+    pub(super) fn adapted(&self, message: vm::Data) -> TurnTrigger {
+        let mut input = self.input.clone();
+        let mut as_sent = None;
+        if let TurnInput::Message { body, .. } = &mut input {
+            as_sent = Some(Box::new(body.clone()));
+            *body = Body::from_data(message)
+                .with_cause(body.cause())
+                .with_span(body.span());
+        }
+        TurnTrigger {
+            stamp: self.stamp.clone(),
+            input,
+            as_sent,
+            ..*self
+        }
     }
 
     /// Converts the input back to a message for the instance `to`.
@@ -124,7 +147,7 @@ impl TurnTrigger {
             to: to.clone(),
             program: None,
             hops: self.hops,
-            body: body.clone(),
+            body: self.as_sent.as_deref().unwrap_or(body).clone(),
             intent,
         })
     }

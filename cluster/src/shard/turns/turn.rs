@@ -87,7 +87,7 @@ impl Workers {
     }
 
     /// Runs a turn, or takes `substitute` as its result.
-    fn run_turn(
+    pub(super) fn run_turn(
         &mut self,
         handle: CacheHandle,
         mut instance: Box<Instance>,
@@ -100,6 +100,11 @@ impl Workers {
             && let Some(trigger) = trigger.without_waiting_client()
         {
             return self.run_turn(handle, instance, &trigger, substitute);
+        }
+        if substitute.is_none()
+            && let Some(detour) = self.routing.detour(&*program, &instance, trigger)?
+        {
+            return self.take_detour(handle, instance, trigger, detour);
         }
         let before = self.prepare(&mut instance, trigger, program, facts)?;
         let execute = || {
@@ -272,6 +277,7 @@ impl Workers {
         if has_failed_handler {
             self.routing.records.report_handler_errors(
                 &instance.record,
+                before.program.interface(&instance.record.worker),
                 &mut ran.remarks,
                 &mut log,
             )?;
@@ -406,7 +412,7 @@ impl Records {
     }
 
     /// Derives a turn's seed from the entry's entropy and the step. The engine mixes in the run id.
-    fn seed(&self, record: &InstanceRecord) -> [u8; 16] {
+    pub(in crate::shard) fn seed(&self, record: &InstanceRecord) -> [u8; 16] {
         let (mut seed, step) = (self.entropy, record.step);
         if self.semantics.hides_entropy() && !self.has_test_seeds {
             // Recordings contain seeds, so a seed must reveal neither the entropy nor the seed of another turn.

@@ -25,7 +25,8 @@ pub struct ProblemGroup {
     pub id: String,
     /// The worker's name.
     pub worker: String,
-    /// The status `failed`, `backing-off` or `suspended`; or, for any status, `retrying`, `handler-failed` or `unresolved`.
+    /// The status `failed`, `backing-off` or `suspended`; or, for any status, `retrying`, `deadlocked`,
+    /// `bad-label`, `handler-failed` or `unresolved`.
     pub status: String,
     /// The error code. For `unresolved`, the kind of side effect, such as `undo-failed`.
     pub code: String,
@@ -43,6 +44,35 @@ pub struct ProblemGroup {
     pub examples: Vec<String>,
     /// The time of the latest failure, in Unix milliseconds. For `backing-off`, the time of the input that failed.
     pub last_ms: u64,
+}
+
+/// The body of `POST /v1/unblock`: an instance that is part of a deadlock, or waits for one.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UnblockRequest {
+    /// The worker's name.
+    pub name: String,
+    /// The instance's key.
+    pub key: String,
+}
+
+/// The result of ending a deadlock.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct UnblockView {
+    /// The waits that were ended.
+    pub ended: Vec<EndedWait>,
+}
+
+/// A wait of a deadlock that an operator has ended.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct EndedWait {
+    /// The instance that waited.
+    pub instance: String,
+    /// `refused` (its call was removed before `target` ran it), `failed` (`target` has received the call, and may still
+    /// complete it) or `cancelled` (its run was waiting for a slot).
+    pub action: String,
+    /// The called instance, or the cancelled one.
+    pub target: String,
 }
 
 /// The activity of a namespace or worker during the last day.

@@ -30,7 +30,7 @@ const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text
 
 export function ErrorAlert({ error, onRetry }: ErrorAlertProps): ReactNode {
   if (error == null) return null;
-  const { status, code, title, detail, hint, diagnostics = [], value } = toProblem(error);
+  const { status, code, title, detail, hint, diagnostics = [], stack = [], value } = toProblem(error);
   const isPruned = status === 410;
   return (
     <Alert
@@ -48,6 +48,11 @@ export function ErrorAlert({ error, onRetry }: ErrorAlertProps): ReactNode {
           </Text>
         )}
         {value !== undefined && <code className="mono">{previewJson(value, 600)}</code>}
+        {stack.length > 0 && (
+          <pre className={`${classes.diagnostics} mono`} tabIndex={0}>
+            {stack.map((frame) => `at ${frame.function} (${frame.file}:${frame.line}:${frame.column})`).join("\n")}
+          </pre>
+        )}
         {diagnostics.length > 0 && (
           <pre className={`${classes.diagnostics} mono`} tabIndex={0}>
             {diagnostics.join("\n")}

@@ -7,8 +7,14 @@ const DEFAULT_URL = "http://127.0.0.1:7070";
 /** A command-line argument. Lists are flattened; `false`, `null`, `undefined` and `""` are left out. */
 export type Argument = string | number | false | null | undefined | Argument[];
 
+function octalBytes(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");
+}
+
 /** Quotes one word for a POSIX shell, if necessary. */
 export function quote(word: string): string {
+  // A terminal would act on a pasted control character, even between quotes.
+  if (/\p{Cc}/u.test(word)) return `$'${word.replace(/[\p{Cc}'\\]/gu, octalBytes)}'`;
   return /^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 

@@ -11,6 +11,7 @@ mod jwt;
 mod namespaces;
 mod one_or_more;
 mod refusals;
+mod renames;
 mod rules;
 mod secret_rules;
 pub mod text_file;
@@ -19,10 +20,11 @@ pub mod webhooks;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use anyhow::Context;
+use cluster::SystemState;
 use tokio::sync::watch;
 
 pub use bus::BusUser;
@@ -47,6 +49,8 @@ pub struct Access {
     path: PathBuf,
     rules: watch::Sender<Arc<Rules>>,
     is_refused: AtomicBool,
+    /// Has the names of renamed workers. It is set once the node has joined its cluster.
+    system: OnceLock<watch::Receiver<Arc<SystemState>>>,
     jwt: jwt::Checker,
     providers: jwt::Providers,
     refused_tokens: refusals::RefusalLog,
@@ -66,7 +70,7 @@ impl Access {
             format!(
                 "cannot read `{}`; create it with `troupe secrets new {}`",
                 path.display(),
-                directory.display()
+                crate::terminal::shell_word(&directory.to_string_lossy())
             )
         })?;
         let rules = Rules::read(&text).with_context(|| format!("`{}`", path.display()))?;
@@ -74,6 +78,7 @@ impl Access {
             path,
             rules: watch::Sender::new(Arc::new(rules)),
             is_refused: AtomicBool::new(false),
+            system: OnceLock::new(),
             jwt: jwt::Checker::default(),
             providers: jwt::Providers::default(),
             refused_tokens: refusals::RefusalLog::default(),
@@ -81,6 +86,19 @@ impl Access {
         });
         drop(tokio::spawn(watch_file(Arc::downgrade(&access), text)));
         Ok(access)
+    }
+
+    /// Lets permissions follow the renames in a cluster.
+    pub(crate) fn follow_renames(&self, system: watch::Receiver<Arc<SystemState>>) {
+        self.system.get_or_init(|| system);
+    }
+
+    /// Extends the permissions of a client for renamed workers to all their names.
+    pub(crate) fn with_aliases(&self, mut client: Client) -> Client {
+        if let Some(system) = self.system.get() {
+            client.add_aliases(&system.borrow().renames.aliases);
+        }
+        client
     }
 
     /// Returns the current rules.

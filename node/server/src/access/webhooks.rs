@@ -107,6 +107,8 @@ pub struct Webhook {
     pub raw: bool,
     /// The largest accepted difference between a signed timestamp and the node's clock.
     pub tolerance: Duration,
+    /// The text from which `tolerance` was read.
+    pub tolerance_text: Option<String>,
     /// The events to deliver, each of which can end with `*`; `None` for all.
     pub events: Option<Vec<String>>,
 }
@@ -260,6 +262,7 @@ impl Table {
             raw: self.raw,
             events: self.events,
             tolerance: tolerance(self.tolerance.as_deref(), self.scheme)?,
+            tolerance_text: self.tolerance.clone(),
         })
     }
 }

@@ -43,7 +43,10 @@ impl Administration {
     ) -> Result<Vec<(DeadLetterId, DeadLetter)>, GatewayError> {
         let filter = LetterFilter {
             namespace: namespace.clone(),
-            to: filter.to.clone(),
+            to: filter
+                .to
+                .as_ref()
+                .map(|to| self.gateway.stored_text(namespace, to)),
             code: filter.code.clone(),
             since_ms: filter.since_ms,
             before_ms: filter.before_ms,
@@ -77,13 +80,16 @@ impl Administration {
     /// Retries or discards all dead letters that match `filter`, and returns their number.
     ///
     /// # Errors
-    /// If a shard has no leader in time. Earlier changes are not rolled back.
+    /// If the filter is empty, or a shard has no leader in time. Earlier changes are not rolled back.
     pub async fn settle_dead_letters(
         &self,
         namespace: &Namespace,
         filter: &DeadLetterFilter,
         action: DeadLetterAction,
     ) -> Result<u64, GatewayError> {
+        filter
+            .require_conditions()
+            .map_err(GatewayError::BadRequest)?;
         // Collect all ids first. A retry that fails becomes a new dead letter, which a later page would include.
         let mut names: Vec<DeadLetterId> = Vec::new();
         loop {

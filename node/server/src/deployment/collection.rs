@@ -85,7 +85,7 @@ impl Deployment {
         Ok(())
     }
 
-    /// Returns the programs that are not among the versions of any worker.
+    /// Returns the programs that are in no release, and not among the versions of any worker.
     async fn candidates(&self) -> Result<Vec<ProgramId>, GatewayError> {
         let (system, now_ms) = (self.gateway.system(), self.gateway.now_ms());
         if system.programs.len() <= VERSIONS_MAX {
@@ -94,6 +94,12 @@ impl Deployment {
         let recent = |count| self.gateway.read(ShardId(0), RecentPrograms(count));
         let (deployed, mut kept) = (recent(usize::MAX).await?, recent(VERSIONS_MAX).await?);
         kept.extend(system.names.values().map(|name| name.program));
+        kept.extend(
+            system
+                .releases
+                .values()
+                .flat_map(|it| it.content.programs()),
+        );
         let candidates = system.programs.iter().filter(|(id, program)| {
             let is_old = program.installed_ms.saturating_add(DEPLOY_MS_MAX) < now_ms;
             !kept.contains(id) && (is_old || deployed.contains(id))

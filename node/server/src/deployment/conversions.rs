@@ -14,7 +14,6 @@ impl MigrationOptions {
     pub fn parse(request: &MigrateRequest) -> Result<MigrationOptions, GatewayError> {
         let pairs = request.place.iter().map(|pair| pair.parse());
         Ok(MigrationOptions {
-            is_sampled: false,
             accepted: accepted_risks(&request.accept),
             pairs: pairs
                 .collect::<Result<_, _>>()
@@ -57,6 +56,7 @@ impl From<Migration> for MigratedView {
         };
         MigratedView {
             name: migration.name,
+            present_name: migration.present_name,
             moved: migration.moved,
             restarted: migration.restarted,
             waits: migration.waits.into_iter().map(view).collect(),

@@ -1,28 +1,117 @@
-//! Deploys without flags: actors of edition 3 follow at once, and workflows of any edition when they call `upgrade()`.
+//! Lets running instances follow a deploy or a rollback: actors between two methods, and workflows in `upgrade()`.
 //!
-//! Every decision that this needs must be in the source. A check before the deploy refuses it if one is missing.
-//!
-//! The time of a deploy must not depend on the number of actors. If there are many, it checks a sample, and each moves
-//! before its next method, or when a job reaches it.
+//! A change plans its moves, checks them, offers them to the shards, activates its programs, and finishes the moves.
+//! The shards move the actors themselves, so the last step only visits the idle ones, and reports those that remain. If
+//! there are many, a deploy checks a sample, and leaves the visits to a job.
 
-use std::collections::BTreeSet;
+mod decisions;
+mod routes;
 
-use cluster::{ProgramId, Rejection};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
+
+use cluster::ProgramId;
+use futures::future::try_join_all;
 use transport::{Address, Namespace};
-use vm::Program;
-use vm::migration::{AcceptedRisks, Blocker, Plan};
+use vm::migration::{AFTER_HANDLER, AFTER_OVERLAP, AcceptedRisks};
+use vm::{Program, Semantics};
 
-use super::migrate::Migration;
-use super::{Deployed, Deployment, MigrationOptions};
-use crate::gateway::GatewayError;
+use super::Deployment;
+use super::migrate::{Follower, Migration, MigrationOptions, MigrationProgress, WaitGroup};
+use crate::gateway::{Activations, GatewayError};
+use routes::PlannedRoute;
 
-/// The number of an actor's instances that a deploy checks and moves before it returns. That takes about a second.
-const IMMEDIATE_MAX: u64 = 2_000;
+/// A program that a deploy or a rollback activates.
+#[derive(Clone)]
+pub struct Target {
+    /// The program.
+    pub program: Arc<Program>,
+    /// The exported workers that get it.
+    pub names: Vec<String>,
+    /// Whether it returns to an earlier program.
+    pub is_back: bool,
+}
 
-/// The result of moving the actors of a deploy.
+impl Target {
+    /// Returns the target that activates all workers of a program.
+    #[must_use]
+    pub fn whole(program: Arc<Program>, is_back: bool) -> Target {
+        let exported = program.workers().filter(|worker| worker.exported);
+        let names = exported.map(|worker| worker.name.clone()).collect();
+        Target {
+            program,
+            names,
+            is_back,
+        }
+    }
+}
+
+/// The instances that move before a command returns.
+#[derive(Clone, Copy)]
+pub enum Reach<'a> {
+    /// The idle actors, unless there are many.
+    Deploy,
+    /// All idle actors.
+    Actors,
+    /// All idle actors, and the other runs of the programs that are undone. With flags, also running methods.
+    Rollback(&'a MigrationOptions),
+    /// All instances, with a replay where that is necessary.
+    Migrate(&'a MigrationOptions),
+}
+
+impl Reach<'_> {
+    /// Returns the options with which a worker migrates in the middle of its work, if it does.
+    fn migration_of(self, follower: &Follower) -> Option<MigrationOptions> {
+        match self {
+            Reach::Deploy | Reach::Actors => None,
+            Reach::Migrate(options) => Some(options.clone()),
+            Reach::Rollback(options) => {
+                let accepted = AcceptedRisks {
+                    back: false,
+                    ..options.accepted
+                };
+                let has_flags = accepted != AcceptedRisks::default()
+                    || options.restart
+                    || !options.pairs.is_empty();
+                (has_flags || !follower.is_actor()).then(|| MigrationOptions {
+                    skips_earlier_programs: !follower.is_actor(),
+                    ..options.clone()
+                })
+            }
+        }
+    }
+}
+
+/// The planned moves of the workers of a deploy or a rollback.
+pub struct Moves(Vec<Move>);
+
+impl Moves {
+    /// Returns the number of workers.
+    pub(crate) fn workers(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Leaves out all other workers.
+    pub(crate) fn retain_worker(&mut self, name: &Address) {
+        self.0.retain(|each| each.follower.name == *name);
+    }
+}
+
+struct Move {
+    follower: Follower,
+    /// Whether the runs may call `upgrade()`.
+    is_loop: bool,
+    /// Present for an exported actor, since semantics version 7.
+    route: Option<PlannedRoute>,
+    /// The fields that the check has seen being set aside or returning. A shard does not report those.
+    warnings: OnceLock<Vec<WaitGroup>>,
+}
+
+/// The result of moving the instances of a deploy.
 #[derive(Default)]
 pub struct Followed {
-    /// The actors that have moved.
+    /// The workers that had outdated instances.
     pub migrations: Vec<Migration>,
     /// The actors that move on demand, with their program and their number. A job must move the idle ones.
     pub postponed: Vec<(Address, ProgramId, u64)>,
@@ -32,225 +121,245 @@ fn calls_upgrade(program: &Program) -> bool {
     !compiler::upgrade_calls(program).is_empty()
 }
 
-/// Returns what the source must say so that instances can move despite `blocker`.
-fn remedy(blocker: &Blocker) -> &'static str {
-    match blocker {
-        Blocker::Lost(_) => {
-            "if it was renamed, add the option `formerly: { NEW: \"OLD\" }`; to drop it, raise `version` and add `migrate`"
-        }
-        Blocker::Shape(_) | Blocker::Field(_) | Blocker::LaterVersion(_) => {
-            "raise the option `version`, and convert the fields with `migrate`"
-        }
-        Blocker::Failed(_) => "then deploy again",
-        Blocker::Form(..) => {
-            "deploy it under a new name, or keep only its state with `troupe deploy --restart`"
-        }
-        _ => {
-            "if a field holds a client or a function, list it in the option `transient`; otherwise keep what it refers to"
+/// Returns the workers of the targets and their children, without routes.
+fn moves_of(namespace: &Namespace, targets: &[Target]) -> Result<Vec<Move>, GatewayError> {
+    let mut activations = Activations::new();
+    for Target { program, names, .. } in targets {
+        activations.extend(names.iter().map(|name| (name.clone(), Arc::clone(program))));
+    }
+    let activations = Arc::new(activations);
+    let mut moves = Vec::new();
+    for target in targets {
+        let program = &target.program;
+        let has_loops = calls_upgrade(program);
+        for worker in program.workers() {
+            if worker.options.reactive || worker.exported && !target.names.contains(&worker.name) {
+                continue;
+            }
+            let is_function = worker.is_async() && worker.class().is_none();
+            moves.push(Move {
+                follower: Follower {
+                    name: Address::bare(namespace.clone(), &worker.name)?,
+                    program: Arc::clone(program),
+                    is_back: target.is_back,
+                    activations: Arc::clone(&activations),
+                },
+                is_loop: has_loops && (program.is_workflow(worker) || is_function),
+                route: None,
+                warnings: OnceLock::new(),
+            });
         }
     }
+    Ok(moves)
 }
 
-/// Finds the keyed steps that may have been renamed, which would forget their results.
-fn renamed_steps(old: &Program, new: &Program) -> Vec<String> {
-    let (before, after) = (compiler::keyed_steps(old), compiler::keyed_steps(new));
-    let gone: Vec<&String> = before
-        .keys()
-        .filter(|name| !after.contains_key(*name))
-        .collect();
-    let added = after
-        .iter()
-        .filter(|(name, is_new)| !**is_new && !before.contains_key(*name));
-    let describe = |name: &String| {
-        let former = gone.first()?;
-        Some(format!(
-            "the keyed step \"{name}\" is new, and \"{former}\" is gone; if it was renamed, give it `formerly: \"{former}\"`, \
-             and otherwise `formerly: null`"
-        ))
-    };
-    added.filter_map(|(name, _)| describe(name)).collect()
-}
-
-/// Finds the calls of `upgrade()` at which a run could not move.
-fn blocked_upgrades(old: &Program, new: &Program, worker: &str) -> Vec<String> {
-    let Ok(plan) = Plan::new(old, new, worker, AcceptedRisks::default()) else {
-        return Vec::new();
-    };
-    let places = compiler::upgrade_calls(old);
-    let advice = "keep the loop and its variables, and give a new variable a literal value";
-    let waits = plan
-        .unmatched_waits(old, new)
-        .into_iter()
-        .filter(|(at, _)| places.contains(at));
-    let waits =
-        waits.map(|(at, blocker)| format!("{worker} cannot upgrade at {at}: {blocker}; {advice}"));
-    let is_class = old.worker(worker).is_some_and(|it| it.class().is_some());
-    let fields = plan.waits(old, new).into_iter().filter_map(|(_, to)| {
-        let blocker = to
-            .err()
-            .filter(|it| is_class && matches!(it, Blocker::Lost(_) | Blocker::Field(_)))?;
-        Some(format!(
-            "{worker} cannot upgrade: {blocker}; {}",
-            remedy(&blocker)
-        ))
-    });
-    waits.chain(fields).collect()
-}
-
-/// Returns the workers that follow a deploy only in `upgrade()`, and the actors, which follow at once.
-fn followers(
-    namespace: &Namespace,
-    program: &Program,
-) -> Result<(Vec<Address>, Vec<Address>), GatewayError> {
-    let (mut loops, mut actors, has_loops) = (Vec::new(), Vec::new(), calls_upgrade(program));
-    for worker in program.workers() {
-        let name = Address::bare(namespace.clone(), &worker.name)?;
-        if program.edition().has_workflows() && !program.is_workflow(worker) {
-            actors.push(name);
-        } else if has_loops
-            && (program.is_workflow(worker) || worker.is_async() && worker.class().is_none())
-        {
-            loops.push(name);
-        }
-    }
-    Ok((loops, actors))
+/// Returns whether the check can move idle actors that their shard has not moved: work outside of methods needs a replay.
+fn needs_replay(swept: &Migration) -> bool {
+    let mut outcomes = swept.waits.iter().map(|group| &group.preview.to);
+    outcomes.any(|to| {
+        to.as_ref()
+            .is_ok_and(|to| to != AFTER_HANDLER && to != AFTER_OVERLAP)
+    })
 }
 
 impl Deployment {
-    /// Checks that the actors and the upgrading workflows can move to the programs. Returns the preview of the actors,
-    /// which covers all of them only for a dry run.
-    ///
-    /// # Errors
-    /// `E-deploy-undecided`, which lists each missing decision.
-    pub async fn check_followers(
-        &self,
-        namespace: &Namespace,
-        programs: &[Deployed],
-        is_dry_run: bool,
-    ) -> Result<Vec<Migration>, GatewayError> {
-        let (mut problems, mut previews) = (BTreeSet::new(), Vec::new());
-        for Deployed { program, .. } in programs {
-            let (loops, actors) = followers(namespace, program)?;
-            problems.extend(self.check_code(program, &loops, &actors).await?);
-            for name in actors {
-                let options = MigrationOptions {
-                    is_sampled: !is_dry_run && self.postponable(&name, program).await?.is_some(),
-                    ..MigrationOptions::default()
-                };
-                previews.extend(
-                    self.migrate_workers(&[name], program, &options, true)
-                        .await?,
-                );
-            }
-        }
-        for Migration { name, waits, .. } in &mut previews {
-            for preview in waits.iter_mut().map(|group| &mut group.preview) {
-                match &preview.to {
-                    Err(Blocker::Handler(_)) => {
-                        preview.to = Ok("the end of its handler".to_owned());
-                    }
-                    Err(blocker) => {
-                        let (count, example) = (preview.instances, preview.examples.join(", "));
-                        problems.insert(format!(
-                            "{name} ({count}, such as {example}): {blocker}; {}",
-                            remedy(blocker)
-                        ));
-                    }
-                    Ok(_) => {}
-                }
-            }
-        }
-        if problems.is_empty() {
-            return Ok(previews);
-        }
-        let message = format!(
-            "nothing was deployed, because the source lacks a decision:\n  {}",
-            Vec::from_iter(problems).join("\n  ")
-        );
-        Err(GatewayError::Refused(Rejection::new(
-            cluster::codes::UNDECIDED,
-            message,
-        )))
-    }
-
-    /// Returns the number of an actor's outdated instances if they may move after the deploy has returned. A conversion
-    /// of fields may not: it can fail for any instance, and the next deploy may no longer contain it.
-    async fn postponable(
-        &self,
-        name: &Address,
-        new: &Program,
-    ) -> Result<Option<u64>, GatewayError> {
-        let (counts, olds) = self.older_programs(name, new).await?;
-        let count = olds.iter().filter_map(|(id, _)| counts.get(id)).sum();
-        let is_alike = |(_, old): &(ProgramId, std::sync::Arc<Program>)| {
-            let both = old.worker(name.name()).zip(new.worker(name.name()));
-            old.edition() == new.edition()
-                && both.is_some_and(|(old, new)| new.exported && new.has_field_options_of(old))
-        };
-        Ok((count > IMMEDIATE_MAX && olds.iter().all(is_alike)).then_some(count))
-    }
-
-    /// Compares a program with those that its running instances have.
-    async fn check_code(
-        &self,
-        new: &Program,
-        loops: &[Address],
-        actors: &[Address],
-    ) -> Result<Vec<String>, GatewayError> {
-        let mut problems = Vec::new();
-        for name in loops.iter().chain(actors) {
-            let is_loop = loops.contains(name);
-            for (_, old) in self.older_programs(name, new).await?.1 {
-                if is_loop && !calls_upgrade(&old) {
-                    continue;
-                }
-                if old.edition().has_workflows() {
-                    problems.extend(renamed_steps(&old, new));
-                }
-                if is_loop {
-                    problems.extend(blocked_upgrades(&old, new, name.name()));
-                }
-            }
-        }
-        Ok(problems)
-    }
-
-    /// Moves the actors of programs that have just been deployed, and lets their workflows move in `upgrade()`.
+    /// Plans how instances follow the targets, which need not be installed. Changes nothing.
     ///
     /// # Errors
     /// If a shard has no leader in time.
-    pub async fn follow(
+    pub async fn plan_moves(
         &self,
         namespace: &Namespace,
-        programs: &[Deployed],
-    ) -> Result<Followed, GatewayError> {
-        let (options, mut followed) = (MigrationOptions::default(), Followed::default());
-        let mut immediate = Vec::new();
-        // The offers come first, so that every next method runs the new code even if the rest is interrupted.
-        for Deployed { program, .. } in programs {
-            let (loops, actors) = followers(namespace, program)?;
-            for name in &loops {
-                self.offer_upgrade(name, program, calls_upgrade).await?;
+        targets: Vec<Target>,
+    ) -> Result<Moves, GatewayError> {
+        let mut moves = Vec::new();
+        let candidates = moves_of(namespace, &targets)?;
+        for mut each in candidates {
+            let follower = &each.follower;
+            let worker = follower.program.worker(follower.name.name());
+            let is_exported = worker.is_some_and(|it| it.exported);
+            if !is_exported
+                && self
+                    .gateway
+                    .is_copy(&follower.name, &follower.program, &follower.activations)
+                    .await?
+            {
+                continue;
             }
-            for name in actors {
-                match self.postponable(&name, program).await? {
-                    Some(count) => {
-                        followed
-                            .postponed
-                            .push((name.clone(), ProgramId(program.hash().0), count));
-                    }
-                    None => immediate.push((name.clone(), program)),
-                }
-                self.offer_upgrade(&name, program, |old| old.edition().has_workflows())
-                    .await?;
+            if is_exported && follower.is_actor() && self.gateway.supports(Semantics::routes_actors)
+            {
+                let route = Box::pin(self.plan_route(follower)).await?;
+                each.route = Some(route);
+            }
+            moves.push(each);
+        }
+        Ok(Moves(moves))
+    }
+
+    /// Predicts the result of [`Deployment::finish_moves`].
+    ///
+    /// # Errors
+    /// If a shard has no leader in time.
+    pub async fn preview_moves(
+        &self,
+        moves: &Moves,
+        reach: Reach<'_>,
+    ) -> Result<Vec<Migration>, GatewayError> {
+        let mut previews = Vec::new();
+        for each in &moves.0 {
+            if let Some(options) = reach.migration_of(&each.follower) {
+                previews.extend(self.migrate_worker(&each.follower, &options, true).await?);
+            } else if each.follower.is_actor() {
+                previews.extend(Box::pin(self.preview_actor(each, false)).await?);
             }
         }
-        for (name, program) in immediate {
-            followed.migrations.extend(
-                self.migrate_workers(&[name], program, &options, false)
-                    .await?,
-            );
+        Ok(previews)
+    }
+
+    async fn preview_actor(
+        &self,
+        each: &Move,
+        may_sample: bool,
+    ) -> Result<Option<Migration>, GatewayError> {
+        let Some(route) = each.route.as_ref().filter(|route| !route.is_partial) else {
+            return self
+                .migrate_worker(&each.follower, &MigrationOptions::default(), true)
+                .await;
+        };
+        let is_sampled = may_sample && route.allows_sample();
+        let preview = self.check_route(&each.follower, route, is_sampled).await?;
+        each.warnings.get_or_init(|| {
+            let movable = preview
+                .waits
+                .iter()
+                .filter(|group| group.preview.to.is_ok());
+            let noted = movable.filter(|group| {
+                group
+                    .preview
+                    .differences
+                    .iter()
+                    .any(|it| it.kind.is_about_fields())
+            });
+            noted.cloned().collect()
+        });
+        Ok(Some(preview).filter(|it| !it.waits.is_empty()))
+    }
+
+    /// Gives the shards the routes of the actors. They have no effect until their programs are activated.
+    ///
+    /// # Errors
+    /// If a shard has no leader in time.
+    pub async fn offer_moves(&self, moves: &Moves) -> Result<(), GatewayError> {
+        let mut offers = Vec::new();
+        for each in &moves.0 {
+            if let Some(route) = &each.route {
+                offers.push(self.offer_route(&each.follower, route, true));
+            }
+        }
+        try_join_all(offers).await.map(drop)
+    }
+
+    /// Moves instances to the programs that have been activated. It may be repeated.
+    ///
+    /// # Errors
+    /// If a shard has no leader in time, or a later deploy has replaced a program.
+    pub async fn finish_moves(
+        &self,
+        moves: &Moves,
+        reach: Reach<'_>,
+    ) -> Result<Followed, GatewayError> {
+        self.finish_counting(moves, reach, &MigrationProgress::default())
+            .await
+    }
+
+    /// Like [`Deployment::finish_moves`], for a job that reports its progress.
+    pub(crate) async fn finish_counting(
+        &self,
+        moves: &Moves,
+        reach: Reach<'_>,
+        progress: &MigrationProgress,
+    ) -> Result<Followed, GatewayError> {
+        let plain = MigrationOptions::default();
+        // The offers come first, so that no instance waits for the visits to those of another worker.
+        let routes = Box::pin(self.renew_offers(moves, reach)).await?;
+        let mut followed = Followed::default();
+        for (index, route) in routes.into_iter().enumerate() {
+            let each = &moves.0[index];
+            let follower = &each.follower;
+            let shards_done = (index * self.gateway.shards().len()) as u64;
+            progress.shards.store(shards_done, Ordering::Relaxed);
+            let mut report = None;
+            let mut needs_migration = follower.is_actor();
+            if let Some((before, route)) = each.route.as_ref().zip(route) {
+                let instances = before.instances().max(route.instances());
+                if matches!(reach, Reach::Deploy) && before.is_postponable() {
+                    followed.postponed.push((
+                        follower.name.clone(),
+                        follower.program_id(),
+                        instances,
+                    ));
+                    continue;
+                }
+                needs_migration = route.is_partial;
+                let mut swept = Box::pin(self.sweep_route(follower, route, progress)).await?;
+                needs_migration |= needs_replay(&swept);
+                swept.moved = instances.saturating_sub(swept.remaining());
+                swept.warnings = each.warnings.get().cloned().unwrap_or_default();
+                report = Some(swept).filter(|_| instances > 0);
+            }
+            let options = reach.migration_of(follower);
+            if let Some(options) = options.as_ref().or(needs_migration.then_some(&plain)) {
+                progress.shards.store(shards_done, Ordering::Relaxed);
+                let migrated = self.migrate_worker(follower, options, false).await?;
+                report = match report {
+                    Some(swept) => Some(swept.followed_by(migrated.unwrap_or_default())),
+                    None => migrated,
+                };
+            }
+            followed.migrations.extend(report);
         }
         Ok(followed)
+    }
+
+    /// Makes the offers that follow the activation, and returns the current route of each move. A route changes only if
+    /// a concurrent deploy has given instances another program.
+    async fn renew_offers(
+        &self,
+        moves: &Moves,
+        reach: Reach<'_>,
+    ) -> Result<Vec<Option<PlannedRoute>>, GatewayError> {
+        let mut routes = Vec::new();
+        let mut redirected = BTreeMap::<ProgramId, Vec<Address>>::new();
+        for each in &moves.0 {
+            let follower = &each.follower;
+            let mut route = None;
+            if each.route.is_some() {
+                let current = self.plan_route(follower).await?;
+                self.offer_route(follower, &current, false).await?;
+                route = Some(current);
+            } else if follower.is_actor() {
+                self.offer_upgrade(follower, |old| old.edition().has_workflows())
+                    .await?;
+            } else if each.is_loop {
+                self.offer_upgrade(follower, calls_upgrade).await?;
+            }
+            routes.push(route);
+            let migrates = match &each.route {
+                Some(route) => route.is_partial,
+                None => follower.is_actor() || reach.migration_of(follower).is_some(),
+            };
+            if migrates {
+                redirected
+                    .entry(follower.program_id())
+                    .or_default()
+                    .push(follower.name.clone());
+            }
+        }
+        // Queued starts move too, which is safe because they have run no code. Otherwise, children that keep spawning
+        // children would keep the old program in use forever.
+        for (program, names) in redirected {
+            self.administration.redirect_starts(&names, program).await?;
+        }
+        Ok(routes)
     }
 }

@@ -11,6 +11,7 @@ use transport::ShardId;
 use super::Deployment;
 use crate::gateway::GatewayError;
 use crate::gateway::queries::SharedProgram;
+use crate::program_cache::SHARED_BYTES_MIN;
 
 impl Deployment {
     /// Installs a program. That is idempotent, and decoding a large one can outlast a request on a busy node.
@@ -44,6 +45,11 @@ impl Deployment {
             return self
                 .propose_everywhere(&Command::Install(Install { program }))
                 .await;
+        }
+        // Each node loads the program when it applies the system group's entry. A shard that gets there first would
+        // load it on its apply thread, and stall the requests of its whole group.
+        if program.len() >= SHARED_BYTES_MIN {
+            self.gateway.await_replicas(version).await;
         }
         let id = ProgramId(blake3::hash(&program).into());
         let command = Command::InstallShared(InstallShared { program, version });

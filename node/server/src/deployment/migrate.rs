@@ -14,17 +14,20 @@ use cluster::codes;
 use cluster::command::{Command, Migrate};
 use cluster::message::ProgramId;
 use cluster::outcome::{Migrated, Outcome};
+use futures::future::try_join_all;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-use transport::{Address, Namespace, ShardId};
+use transport::{Address, ShardId};
 use vm::Program;
 use vm::Semantics;
-use vm::migration::{AcceptedRisks, ManualPair, Plan, PlanError, text_of};
+use vm::migration::{
+    AFTER_HANDLER, AFTER_OVERLAP, AcceptedRisks, ManualPair, source_remedy, text_of,
+};
 
-use super::{Deployed, Deployment};
+use super::Deployment;
 use crate::gateway::queries::PreviewMigration;
 use crate::gateway::queries::migration_check::{BEGINNING, CheckedInstance, MigrationTarget};
 use crate::gateway::queries::migration_preview::{MigrationPreview, PreviewPage};
-use crate::gateway::{Delivery, GatewayError};
+use crate::gateway::{Activations, Delivery, GatewayError, MigrationPath};
 use crate::telemetry::{operation, traced};
 use checked::CheckedMigration;
 
@@ -37,8 +40,8 @@ pub struct MigrationOptions {
     pub pairs: Vec<ManualPair>,
     /// Whether to restart instances that cannot be migrated.
     pub restart: bool,
-    /// Whether a dry run of an async worker checks only the first instances of each shard.
-    pub is_sampled: bool,
+    /// Whether to leave the runs whose program is older than the one that a rollback restores.
+    pub skips_earlier_programs: bool,
     /// The counters that the migration advances.
     pub progress: Arc<MigrationProgress>,
 }
@@ -57,6 +60,10 @@ pub struct MigrationProgress {
 pub struct Migration {
     /// The worker's name.
     pub name: String,
+    /// Its name in the new program, if it has been renamed.
+    pub present_name: Option<String>,
+    /// Whether it is an actor of edition 3.
+    pub is_actor: bool,
     /// The number of migrated instances.
     pub moved: u64,
     /// The number of instances restarted in the new program.
@@ -65,6 +72,74 @@ pub struct Migration {
     pub waits: Vec<WaitGroup>,
     /// The migrated instances whose past differs from the new code.
     pub warnings: Vec<WaitGroup>,
+}
+
+impl Migration {
+    /// Returns the groups with one outcome, such as [`AFTER_HANDLER`].
+    pub(super) fn waiting_until(
+        &self,
+        outcome: &'static str,
+    ) -> impl Iterator<Item = &MigrationPreview> {
+        let previews = self.waits.iter().map(|group| &group.preview);
+        previews.filter(move |it| it.to.as_deref() == Ok(outcome))
+    }
+
+    pub(super) fn shown_name(&self) -> &str {
+        self.present_name.as_deref().unwrap_or(&self.name)
+    }
+
+    pub(super) fn remaining(&self) -> u64 {
+        self.waits.iter().map(|group| group.preview.instances).sum()
+    }
+
+    /// Adds the result of a migration of the remaining instances.
+    pub(super) fn followed_by(mut self, mut later: Migration) -> Migration {
+        // Only the check of a route distinguishes `concurrent` methods.
+        for known in self.waiting_until(AFTER_OVERLAP) {
+            for WaitGroup { preview, .. } in &mut later.waits {
+                if (preview.program, &preview.at) == (known.program, &known.at)
+                    && preview.to.as_deref() == Ok(AFTER_HANDLER)
+                {
+                    preview.to.clone_from(&known.to);
+                }
+            }
+        }
+        self.moved += later.moved;
+        self.restarted += later.restarted;
+        self.waits = later.waits;
+        self.warnings.extend(later.warnings);
+        self
+    }
+}
+
+/// A worker whose instances are to move to a program.
+pub(super) struct Follower {
+    pub(super) name: Address,
+    pub(super) program: Arc<Program>,
+    /// Whether that is an earlier program.
+    pub(super) is_back: bool,
+    /// All names that the same change activates.
+    pub(super) activations: Arc<Activations>,
+}
+
+impl Follower {
+    pub(super) fn program_id(&self) -> ProgramId {
+        ProgramId(self.program.hash().0)
+    }
+
+    pub(super) fn present_name(&self) -> Option<String> {
+        let present = self.program.worker(self.name.name())?.present_name();
+        (present != self.name.name()).then(|| present.to_owned())
+    }
+
+    pub(super) fn is_actor(&self) -> bool {
+        defines_actor(&self.program, self.name.name())
+    }
+}
+
+pub(super) fn defines_actor(program: &Program, worker: &str) -> bool {
+    let worker = program.worker(worker);
+    program.edition().has_workflows() && worker.is_some_and(|it| !program.is_workflow(it))
 }
 
 /// A group of instances that wait at the same line.
@@ -79,17 +154,12 @@ pub struct WaitGroup {
 }
 
 /// The number of running instances by program.
-type Counts = BTreeMap<ProgramId, u64>;
+pub(super) type Counts = BTreeMap<ProgramId, u64>;
 
-struct MigrationPath {
-    old: Arc<Program>,
-    plan: Plan,
-}
-
-type MigrationPaths = BTreeMap<ProgramId, MigrationPath>;
+pub(super) type MigrationPaths = BTreeMap<ProgramId, MigrationPath>;
 
 /// The number of shards read or migrated concurrently. More would take CPU from client requests.
-const SHARDS: usize = 2;
+pub(super) const SHARDS: usize = 2;
 const RESTARTS: usize = 16;
 
 /// The result of scanning the running instances of a worker.
@@ -137,55 +207,20 @@ impl ScanResult {
 }
 
 impl Deployment {
-    /// Migrates the running instances of the deployed workers, or predicts the result if `dry_run` is set.
-    ///
-    /// # Errors
-    /// If a shard has no leader in time. Instances that were already migrated stay migrated.
-    pub async fn migrate(
+    /// Migrates the running instances of a worker, or predicts the result if `dry_run` is set.
+    pub(super) async fn migrate_worker(
         &self,
-        namespace: &Namespace,
-        deployed: &[Deployed],
+        follower: &Follower,
         options: &MigrationOptions,
         dry_run: bool,
-    ) -> Result<Vec<Migration>, GatewayError> {
-        let mut migrations = Vec::new();
-        for each in deployed {
-            let workers = each.program.workers();
-            let workers = workers.filter(|worker| !worker.options.reactive);
-            let names = workers.map(|worker| Address::bare(namespace.clone(), &worker.name));
-            let names = names.collect::<Result<Vec<Address>, _>>()?;
-            let found = self.migrate_workers(&names, &each.program, options, dry_run);
-            migrations.extend(found.await?);
-        }
-        Ok(migrations)
-    }
-
-    pub(crate) async fn migrate_workers(
-        &self,
-        names: &[Address],
-        new: &Program,
-        options: &MigrationOptions,
-        dry_run: bool,
-    ) -> Result<Vec<Migration>, GatewayError> {
-        if !dry_run && !names.is_empty() {
-            // Move queued starts to the new program too, which is safe because they have run no code. Otherwise,
-            // children that keep spawning children would keep the old program in use forever.
-            self.administration
-                .redirect_starts(names, ProgramId(new.hash().0))
-                .await?;
-        }
-        let mut migrations = Vec::new();
-        for (earlier, name) in (0..).zip(names) {
-            let shards = self.gateway.shards().len() as u64;
-            options
-                .progress
-                .shards
-                .store(earlier * shards, Ordering::Relaxed);
-            let span = operation!("migration", troupe.worker = %name, troupe.dry_run = dry_run);
-            let migrating = self.migrate_worker(name, new, options, dry_run);
-            migrations.extend(traced(span, Box::pin(migrating)).await?);
-        }
-        Ok(migrations)
+    ) -> Result<Option<Migration>, GatewayError> {
+        let name = &follower.name;
+        let span = operation!("migration", troupe.worker = %name, troupe.dry_run = dry_run);
+        traced(
+            span,
+            Box::pin(self.migrate_instances(follower, options, dry_run)),
+        )
+        .await
     }
 
     /// During an upgrade no async run can migrate, so all would be restarted, and would repeat their side effects.
@@ -205,83 +240,102 @@ impl Deployment {
         Ok(())
     }
 
-    /// Counts the running instances of a worker by their other programs, and returns those that `new` replaces.
+    /// Returns a program if its instances of the worker are to move.
+    pub(super) async fn predecessor(
+        &self,
+        follower: &Follower,
+        id: ProgramId,
+    ) -> Result<Option<Arc<Program>>, GatewayError> {
+        if id == follower.program_id() {
+            return Ok(None);
+        }
+        let old = self.gateway.program(id, &follower.name).await?;
+        let successor = self
+            .gateway
+            .successor(&follower.name, &old, &follower.activations)
+            .await?;
+        Ok(successor
+            .is_some_and(|it| it.hash() == follower.program.hash())
+            .then_some(old))
+    }
+
+    /// Counts the running instances of a worker by program, and returns the programs from which they are to move.
     pub(super) async fn older_programs(
         &self,
-        name: &Address,
-        new: &Program,
+        follower: &Follower,
     ) -> Result<(Counts, Vec<(ProgramId, Arc<Program>)>), GatewayError> {
-        let mut counts: Counts = self.count_instances(name).await?;
-        counts.remove(&ProgramId(new.hash().0));
+        let counts = self.count_instances(&follower.name).await?;
         let mut olds = Vec::new();
-        for program in counts.keys() {
-            let old = self.gateway.program(*program, name).await?;
-            if is_earlier(&old, new) {
-                olds.push((*program, old));
-            }
+        for id in counts.keys() {
+            olds.extend(self.predecessor(follower, *id).await?.map(|old| (*id, old)));
         }
         Ok((counts, olds))
     }
 
-    /// Gives each shard the plans with which it moves the runs of a workflow that call `upgrade()`, or the actors that
-    /// receive a message.
-    pub(super) async fn offer_upgrade(
+    pub(super) async fn plan_path(
         &self,
-        name: &Address,
-        new: &Program,
-        is_wanted: fn(&Program) -> bool,
-    ) -> Result<(), GatewayError> {
-        let (options, mut plans) = (MigrationOptions::default(), Vec::new());
-        for (id, old) in self
-            .older_programs(name, new)
-            .await?
-            .1
-            .iter()
-            .filter(|(_, old)| is_wanted(old))
-        {
-            plans.push((
-                *id,
-                Bytes::from(plan(old, new, name.name(), &options)?.encode()),
-            ));
-        }
-        for shard in self
-            .gateway
-            .shards()
-            .into_iter()
-            .filter(|_| !plans.is_empty())
-        {
-            let offer = Command::Migrate(Migrate {
-                name: name.clone(),
-                to: ProgramId(new.hash().0),
-                plans: plans.clone(),
-                after: Some(name.clone()),
-            });
-            if let Outcome::Rejected(refusal) = self.gateway.propose(shard, offer).await? {
-                return Err(GatewayError::Refused(refusal));
-            }
-        }
-        Ok(())
+        follower: &Follower,
+        old: &Arc<Program>,
+        options: &MigrationOptions,
+    ) -> Result<MigrationPath, GatewayError> {
+        let Follower { name, program, .. } = follower;
+        let accepted = AcceptedRisks {
+            back: follower.is_back,
+            ..options.accepted
+        };
+        self.gateway
+            .plan_migration(name, old, program, accepted, &options.pairs)
+            .await
     }
 
-    async fn migrate_worker(
+    /// Gives each shard the plans with which it moves the runs that call `upgrade()`, or the actors that have no route.
+    pub(super) async fn offer_upgrade(
         &self,
-        name: &Address,
-        new: &Program,
+        follower: &Follower,
+        is_wanted: fn(&Program) -> bool,
+    ) -> Result<(), GatewayError> {
+        let options = MigrationOptions::default();
+        let mut plans = Vec::new();
+        let (_, olds) = self.older_programs(follower).await?;
+        for (id, old) in olds {
+            if is_wanted(&old) {
+                plans.push((id, self.plan_path(follower, &old, &options).await?.encoded));
+            }
+        }
+        if plans.is_empty() {
+            return Ok(());
+        }
+        let offer = Command::Migrate(Migrate {
+            name: follower.name.clone(),
+            to: follower.program_id(),
+            plans,
+            after: Some(follower.name.clone()),
+        });
+        self.propose_everywhere(&offer).await
+    }
+
+    async fn migrate_instances(
+        &self,
+        follower: &Follower,
         options: &MigrationOptions,
         dry_run: bool,
     ) -> Result<Option<Migration>, GatewayError> {
-        let (before, olds) = self.older_programs(name, new).await?;
+        let name = &follower.name;
+        let new = &*follower.program;
+        let (before, mut olds) = self.older_programs(follower).await?;
+        if options.skips_earlier_programs {
+            let lineage = self.gateway.lineage(name, new).await?;
+            olds.retain(|(id, _)| !lineage.precedes_target(*id));
+        }
         if olds.is_empty() {
             return Ok(None);
         }
         check_pairs(&olds, name.name(), &options.pairs)?;
         self.check_restart(name, new, options)?;
-        let semantics = self.gateway.system().semantics;
-        let paths = olds.into_iter().map(|(program, old)| {
-            let plan = plan(&old, new, name.name(), options)?.for_semantics(semantics);
-            Ok((program, MigrationPath { old, plan }))
-        });
-        let paths: MigrationPaths = paths.collect::<Result<_, GatewayError>>()?;
+        let mut paths = MigrationPaths::new();
+        for (id, old) in olds {
+            paths.insert(id, self.plan_path(follower, &old, options).await?);
+        }
         let moved_before = options.progress.moved.load(Ordering::Relaxed);
         let found = self
             .follow_plans(name, new, &paths, options, dry_run)
@@ -295,11 +349,13 @@ impl Deployment {
         let groups = |previews: Vec<MigrationPreview>| {
             previews
                 .into_iter()
-                .map(|preview| with_remedy(preview, &paths, new))
+                .map(|preview| with_remedy(preview, &paths, follower))
                 .collect()
         };
         let mut migration = Migration {
             name: name.name().to_owned(),
+            present_name: follower.present_name(),
+            is_actor: follower.is_actor(),
             moved: if paths.values().any(|path| path.plan.has_checks()) {
                 options.progress.moved.load(Ordering::Relaxed) - moved_before
             } else {
@@ -332,9 +388,9 @@ impl Deployment {
     ) -> Result<ScanResult, GatewayError> {
         let plans = paths
             .iter()
-            .map(|(program, path)| (*program, Bytes::from(path.plan.encode())));
+            .map(|(program, path)| (*program, path.encoded.clone()));
         let by = &MigrationTarget {
-            program: Bytes::from(new.encode()),
+            program: new.cached_encoding(),
             plans: plans.collect(),
         };
         let (to, gateway) = (ProgramId(new.hash().0), &*self.gateway);
@@ -410,8 +466,8 @@ impl Deployment {
         Ok(count)
     }
 
-    /// Migrates the instances of one shard in batches.
-    async fn migrate_in(
+    /// Migrates the instances of one shard in batches. Without plans, its actors follow their route.
+    pub(super) async fn migrate_in(
         &self,
         shard: ShardId,
         name: &Address,
@@ -448,27 +504,34 @@ impl Deployment {
     }
 
     /// Counts a worker's running instances by program.
-    async fn count_instances(&self, name: &Address) -> Result<Counts, GatewayError> {
-        let parts =
-            stream::iter(self.gateway.shards()).map(|shard| self.count_instances_in(shard, name));
-        let parts: Vec<ScanResult> = parts.buffered(SHARDS).try_collect().await?;
-        let mut all = ScanResult::default();
-        parts.into_iter().for_each(|part| all.add(part));
-        Ok(all.programs)
+    pub(super) async fn count_instances(&self, name: &Address) -> Result<Counts, GatewayError> {
+        let parts = self.count_by_shard(name).await?;
+        let mut all = Counts::new();
+        for (program, count) in parts.into_iter().flat_map(|(_, counts)| counts) {
+            *all.entry(program).or_default() += count;
+        }
+        Ok(all)
     }
 
-    async fn count_instances_in(
+    pub(super) async fn count_by_shard(
         &self,
-        shard: ShardId,
         name: &Address,
-    ) -> Result<ScanResult, GatewayError> {
-        match self.stored_counts(shard, name).await? {
-            Some(programs) => Ok(ScanResult {
-                programs,
-                ..ScanResult::default()
-            }),
-            None => self.scan_migration_in(shard, name, None).await,
+    ) -> Result<Vec<(ShardId, Counts)>, GatewayError> {
+        let shards = self.gateway.shards();
+        let reads = shards
+            .clone()
+            .into_iter()
+            .map(|shard| self.stored_counts(shard, name));
+        let stored = try_join_all(reads).await?;
+        let mut parts = Vec::new();
+        for (shard, stored) in shards.into_iter().zip(stored) {
+            let counts = match stored {
+                Some(counts) => counts,
+                None => self.scan_migration_in(shard, name, None).await?.programs,
+            };
+            parts.push((shard, counts));
         }
+        Ok(parts)
     }
 
     async fn scan_migration_in(
@@ -496,13 +559,6 @@ impl Deployment {
     }
 }
 
-/// Returns whether `old` and `new` export a common worker, and so are versions of one script. Child workers do not
-/// count, because unrelated scripts may use the same names for them.
-fn is_earlier(old: &Program, new: &Program) -> bool {
-    let mut served = new.workers().filter(|worker| worker.exported);
-    served.any(|worker| old.worker(&worker.name).is_some_and(|old| old.exported))
-}
-
 /// Fails if a manual `OLD=NEW` mapping names a wait or state that none of the old programs has.
 fn check_pairs(
     olds: &[(ProgramId, Arc<Program>)],
@@ -522,21 +578,20 @@ fn check_pairs(
     }
 }
 
-fn plan(
-    old: &Program,
-    new: &Program,
-    name: &str,
-    options: &MigrationOptions,
-) -> Result<Plan, GatewayError> {
-    let plan = Plan::with_pairs(old, new, name, options.accepted, &options.pairs);
-    plan.map_err(|error: PlanError| GatewayError::BadRequest(error.to_string()))
-}
-
-fn with_remedy(preview: MigrationPreview, paths: &MigrationPaths, new: &Program) -> WaitGroup {
+pub(super) fn with_remedy(
+    preview: MigrationPreview,
+    paths: &MigrationPaths,
+    follower: &Follower,
+) -> WaitGroup {
     let path = paths.get(&preview.program);
-    let remedy = path
-        .zip(preview.to.as_ref().err())
-        .and_then(|(path, why)| path.plan.remedy(&path.old, new, &preview.at, why));
+    let remedy = match &preview.to {
+        Err(why) if follower.is_actor() && !follower.is_back => Some(source_remedy(why).to_owned()),
+        Err(why) => path.and_then(|path| {
+            path.plan
+                .remedy(&path.old, &follower.program, &preview.at, why)
+        }),
+        Ok(_) => preview.handler_obstacle.clone(),
+    };
     let text = path.map_or("", |path| text_of(&path.old, &preview.at));
     WaitGroup {
         text: text.to_owned(),

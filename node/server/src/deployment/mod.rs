@@ -1,16 +1,20 @@
 //! Deploys scripts: compiles them, installs the programs in every group, then activates their worker names.
 //!
-//! Installing before activating guarantees that a program is present wherever a message refers to it. Every step is
-//! idempotent, so deploying again completes an interrupted deploy.
+//! Installing before activating guarantees that a program is present wherever a message refers to it. One command of the
+//! system group commits a deploy, and the cluster completes the later steps if they are interrupted.
 
+mod callers;
 mod collection;
+mod compilations;
 mod conversions;
 mod follow;
 mod install;
 mod migrate;
 mod projects;
+mod release;
+mod removals;
+mod renames;
 mod replaced;
-mod rollback;
 mod secrets;
 mod versions;
 mod webhooks;
@@ -21,25 +25,26 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::BuiltIn;
-use cluster::command::{Activate, Command};
+use cluster::command::Command;
 use cluster::message::ProgramId;
-use cluster::system::{ActivateNames, SystemCommand, SystemOutcome};
+use cluster::system::{SystemCommand, SystemOutcome};
 use futures::future::try_join_all;
-use transport::{Address, Namespace};
+use transport::Namespace;
 use vm::BuildLimits;
 use vm::Program;
 use vm::Semantics;
 
 use crate::administration::Administration;
 use crate::gateway::{Gateway, GatewayError};
-use crate::telemetry::{operation, traced};
+pub use callers::CallerFindings;
 pub use collection::collect_programs;
 pub use conversions::accepted_risks;
-pub use follow::Followed;
+pub use follow::{Followed, Moves, Reach, Target};
 pub use migrate::{Migration, MigrationOptions};
 pub use projects::is_same_file;
+pub(crate) use release::is_transient;
+pub use release::{Deploy, Request, Source, complete_rollouts};
 pub use replaced::{OutdatedInstances, Replaced};
-pub(crate) use rollback::with_children;
 
 /// How long this node's copy of the system state may lag.
 const CATCH_UP: Duration = Duration::from_secs(10);
@@ -55,20 +60,8 @@ pub struct Scripts {
     pub is_whole_project: bool,
     /// Whether to undeploy the workers that the project no longer defines.
     pub prunes: bool,
-    /// Whether to refuse the deploy if the actors of edition 3 could not follow it.
+    /// Whether to refuse the deploy if its source lacks a decision. Otherwise that is a warning.
     pub requires_decisions: bool,
-}
-
-/// The result of a deploy.
-pub struct Deploy {
-    /// The programs, in the order of their files.
-    pub programs: Vec<Deployed>,
-    /// The workers that the deploy replaced.
-    pub replaced: Vec<Replaced>,
-    /// The deployed workers, each with its program.
-    pub workers: Vec<(String, ProgramId)>,
-    /// The workers that their file or project no longer defines.
-    pub obsolete: Vec<api::ObsoleteView>,
 }
 
 /// A compiled program with its diagnostics.
@@ -79,18 +72,57 @@ pub struct Deployed {
     pub program: Program,
     /// The compiler's warnings.
     pub lints: Vec<vm::Diagnostic>,
-    /// The program's source files, under their paths in the request.
+    /// The files to which the warnings refer, under their paths in the request.
     pub sources: vm::Sources,
     /// The project of the entry file.
     project: Option<compiler::modules::Project>,
     /// Whether a directive or a manifest has selected the edition.
     names_edition: bool,
+    /// Whether workers return to this program from a later one, in a rollback or after `git revert`.
+    pub is_return: bool,
+    /// The exported workers to deploy; `None` for all.
+    scope: Option<BTreeSet<String>>,
+}
+
+impl Deployed {
+    /// Describes an installed program to which the workers in `scope` return.
+    fn stored(program: &Program, scope: BTreeSet<String>) -> Deployed {
+        Deployed {
+            file: program.source().name.clone(),
+            program: program.clone(),
+            lints: Vec::new(),
+            sources: vm::Sources::default(),
+            project: None,
+            names_edition: true,
+            is_return: true,
+            scope: Some(scope),
+        }
+    }
+
+    fn id(&self) -> ProgramId {
+        ProgramId(self.program.hash().0)
+    }
+
+    /// Returns whether a worker's name is assigned to this program.
+    #[must_use]
+    pub fn deploys(&self, name: &str) -> bool {
+        self.program.worker(name).is_some_and(|it| it.exported)
+            && self.scope.as_ref().is_none_or(|it| it.contains(name))
+    }
+
+    /// Returns the names that are assigned to this program.
+    fn names(&self) -> Vec<String> {
+        let names = self.program.workers().map(|worker| &worker.name);
+        names.filter(|name| self.deploys(name)).cloned().collect()
+    }
 }
 
 /// Deploys scripts, and migrates running instances to them.
 pub struct Deployment {
     gateway: Arc<Gateway>,
     administration: Arc<Administration>,
+    claims: release::Claims,
+    compilations: compilations::Compilations,
 }
 
 impl Deployment {
@@ -100,52 +132,9 @@ impl Deployment {
         Deployment {
             gateway,
             administration,
+            claims: release::Claims::default(),
+            compilations: compilations::Compilations::default(),
         }
-    }
-
-    /// Compiles, installs and activates scripts.
-    ///
-    /// # Errors
-    /// If a script does not compile or two files define the same worker, in which case nothing changes, or if a shard
-    /// has no leader in time.
-    pub async fn deploy(
-        &self,
-        namespace: &Namespace,
-        scripts: &Scripts,
-    ) -> Result<Deploy, GatewayError> {
-        let span = operation!("deploy", troupe.namespace = namespace.as_str());
-        traced(span, async {
-            let upgraded = self.gateway.await_upgrade().await;
-            let programs = self.compiled(scripts).await?;
-            let names = names(&programs)?;
-            let replaced = self.replaced(namespace, &names, &programs).await;
-            // The general error suggests a node of the earlier release, which would ignore the edition.
-            self.check_editions(&programs)?;
-            upgraded?;
-            let obsolete = self.review(namespace, scripts, &programs).await?;
-            if scripts.requires_decisions {
-                Box::pin(self.check_followers(namespace, &programs, false)).await?;
-            }
-            let pruned = self.pruned(namespace, scripts, &programs);
-            try_join_all(programs.iter().map(|each| {
-                self.install(each.program.encode().into(), each.program.is_standard())
-            }))
-            .await?;
-            let workers = names.len();
-            self.activate(namespace, names.clone(), pruned.clone())
-                .await?;
-            self.record_origins(namespace, scripts, &programs, pruned)
-                .await?;
-            self.record_webhooks(namespace, &programs).await?;
-            tracing::info!(%namespace, workers, "scripts deployed");
-            Ok(Deploy {
-                programs,
-                replaced,
-                workers: names,
-                obsolete,
-            })
-        })
-        .await
     }
 
     /// Compiles scripts as a deploy would, without installing them.
@@ -159,8 +148,13 @@ impl Deployment {
         };
         let mut scripts = self.for_active_semantics(scripts);
         scripts.files.salt = Some(self.record_secrets(&scripts).await?);
+        if let Some(programs) = self.compiled_before(&scripts).await {
+            return Ok(programs);
+        }
         let programs = compile(&scripts, limits).await?;
-        names(&programs).map(|_| programs)
+        check_names(&programs)?;
+        self.compilations.remember(scripts, &programs);
+        Ok(programs)
     }
 
     /// Returns a copy of scripts that compiles to programs which every node can run, also during a held upgrade.
@@ -207,40 +201,6 @@ impl Deployment {
         Ok(())
     }
 
-    /// Deactivates a worker name. Running instances keep their program. Messages to the name are queued like requests
-    /// to an absent service, until it is redeployed or they expire.
-    ///
-    /// # Errors
-    /// If the worker is not deployed or a shard has no leader in time.
-    pub async fn undeploy(&self, name: &Address) -> Result<ProgramId, GatewayError> {
-        let program = self.gateway.require_worker(name).await?;
-        let removed = vec![name.name().to_owned()];
-        self.activate(name.namespace(), Vec::new(), removed).await?;
-        Ok(program)
-    }
-
-    /// Activates and removes worker names in the system group and in every shard.
-    async fn activate(
-        &self,
-        namespace: &Namespace,
-        names: Vec<(String, ProgramId)>,
-        removed: Vec<String>,
-    ) -> Result<(), GatewayError> {
-        let change = ActivateNames {
-            namespace: namespace.clone(),
-            names: names.clone(),
-            removed: removed.clone(),
-        };
-        let version = self.record(SystemCommand::ActivateNames(change)).await?;
-        let command = Command::Activate(Activate {
-            namespace: namespace.clone(),
-            version,
-            names,
-            removed,
-        });
-        self.propose_everywhere(&command).await
-    }
-
     /// Returns the names that the programs send to and that are neither workers nor built-in services.
     #[must_use]
     pub fn unserved(&self, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
@@ -251,6 +211,7 @@ impl Deployment {
             .collect();
         used.into_iter()
             .filter(|name| BuiltIn::of(name).is_none())
+            .map(|name| system.renames.stored_name(namespace, name))
             .filter(|name| {
                 !system
                     .names
@@ -270,6 +231,10 @@ impl Deployment {
     /// Like `record`, but also waits until this node's copy of the system state has the change.
     async fn record_and_apply(&self, command: SystemCommand) -> Result<(), GatewayError> {
         let version = self.record(command).await?;
+        self.await_version(version).await
+    }
+
+    async fn await_version(&self, version: u64) -> Result<(), GatewayError> {
         let mut states = self.gateway.groups().system();
         let applied =
             tokio::time::timeout(CATCH_UP, states.wait_for(|state| state.version >= version)).await;
@@ -328,6 +293,8 @@ fn compile_entries(scripts: &Scripts, limits: &BuildLimits) -> Result<Vec<Deploy
                 sources: compiled.sources,
                 project: compiled.project,
                 names_edition: compiled.names_edition,
+                is_return: false,
+                scope: None,
             }),
             Err(rejected) => errors.extend(rejected.rendered(false)),
         }
@@ -339,7 +306,7 @@ fn compile_entries(scripts: &Scripts, limits: &BuildLimits) -> Result<Vec<Deploy
     }
 }
 
-fn names(deployed: &[Deployed]) -> Result<Vec<(String, ProgramId)>, GatewayError> {
+fn check_names(deployed: &[Deployed]) -> Result<(), GatewayError> {
     let mut names: Vec<(&str, &Deployed)> = Vec::new();
     for each in deployed {
         for worker in each.program.workers().filter(|worker| worker.exported) {
@@ -352,7 +319,5 @@ fn names(deployed: &[Deployed]) -> Result<Vec<(String, ProgramId)>, GatewayError
             names.push((&worker.name, each));
         }
     }
-    let names = names.into_iter();
-    let named = names.map(|(name, each)| (name.to_owned(), ProgramId(each.program.hash().0)));
-    Ok(named.collect())
+    Ok(())
 }

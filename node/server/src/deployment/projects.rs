@@ -4,7 +4,7 @@
 //! directory from which it is deployed, so its obsolete workers are only reported.
 
 use api::ObsoleteView;
-use cluster::system::{SystemCommand, WorkerOrigin};
+use cluster::system::WorkerOrigin;
 use transport::Namespace;
 use vm::Edition;
 use vm::Semantics;
@@ -98,7 +98,7 @@ impl Deployment {
         }
         Err(GatewayError::BadRequest(format!(
             "{} would keep starting runs, although the project no longer defines the worker; deploy with `--prune` to \
-             undeploy it, or add its file to `entries`",
+             undeploy it, add its file to `entries`, or, if it was renamed, give it `formerNames`",
             running.join(" and ")
         )))
     }
@@ -219,20 +219,16 @@ impl Deployment {
         pruned.map(|((_, name), _)| name.clone()).collect()
     }
 
-    /// Records the origins of the workers that have been activated, and clears those of the `pruned` ones.
-    pub(super) async fn record_origins(
+    /// Returns the origins that a deploy changes. Those of the `pruned` workers are cleared.
+    pub(super) fn changed_origins(
         &self,
         namespace: &Namespace,
         scripts: &Scripts,
         programs: &[Deployed],
-        pruned: Vec<String>,
-    ) -> Result<(), GatewayError> {
-        // During a held upgrade, the log must stay readable for the previous release, which has no origins.
-        if !self.gateway.supports(Semantics::tracks_projects) {
-            return Ok(());
-        }
+        pruned: &[String],
+    ) -> Vec<(String, Option<WorkerOrigin>)> {
         let system = self.gateway.system();
-        let mut changes: Vec<_> = pruned.into_iter().map(|name| (name, None)).collect();
+        let mut changes: Vec<_> = pruned.iter().map(|name| (name.clone(), None)).collect();
         for each in programs {
             let origin = WorkerOrigin {
                 project: each.project_name().cloned(),
@@ -256,10 +252,6 @@ impl Deployment {
                 }
             }
         }
-        if !changes.is_empty() {
-            self.record(SystemCommand::SetOrigins(namespace.clone(), changes))
-                .await?;
-        }
-        Ok(())
+        changes
     }
 }

@@ -11,8 +11,8 @@ use transport::{Address, Namespace};
 use vm::Program;
 use vm::Semantics;
 
-use super::Deployment;
 use super::replaced::COUNT_WITHIN;
+use super::{Deployed, Deployment};
 use crate::gateway::GatewayError;
 use crate::gateway::queries::Deploys;
 
@@ -22,7 +22,7 @@ pub(super) const VERSIONS_MAX: usize = 50;
 
 impl Deployment {
     /// Records the client that has just deployed these workers. A failure is logged, because the deploy has succeeded.
-    pub async fn record_deployer(
+    pub(super) async fn record_deployer(
         &self,
         namespace: &Namespace,
         workers: Vec<(String, ProgramId)>,
@@ -99,7 +99,8 @@ impl Deployment {
             Some(program) if found.is_empty() => Ok(program),
             _ => Err(GatewayError::NotFound(format!(
                 "`{hash}` does not identify a version of {name}; use at least 6 digits of a hash from \
-                 `troupe versions {name}`"
+                 `troupe versions {quoted_name}`",
+                quoted_name = crate::terminal::shell_word(name.name())
             ))),
         }
     }
@@ -126,11 +127,64 @@ impl Deployment {
         Ok(counted.by_program.contains_key(&id))
     }
 
+    /// Returns whether deploying a program of edition 3 takes its workers back to an earlier version.
+    pub(super) async fn is_return(
+        &self,
+        namespace: &Namespace,
+        new: &Deployed,
+    ) -> Result<bool, GatewayError> {
+        if !new.program.edition().has_workflows()
+            || !self.gateway.supports(Semantics::numbers_releases)
+        {
+            return Ok(false);
+        }
+        for name in new.names() {
+            let name = Address::bare(namespace.clone(), name.as_str())?;
+            let deploys = self.deploys(&name).await?;
+            let history = Vec::from_iter(deploys.into_iter().rev().map(|(id, _)| id));
+            if goes_back(&history, new.id()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     async fn deploys(&self, name: &Address) -> Result<Vec<(ProgramId, u64)>, GatewayError> {
         if !self.gateway.supports(Semantics::exposes_details) {
             return Ok(Vec::new());
         }
         let home = self.gateway.shard_of(name)?;
         self.gateway.read(home, Deploys(name.clone())).await
+    }
+}
+
+/// Returns whether `new` was first deployed before the program that it replaces, or has replaced. A program that comes
+/// again after its own rollback therefore goes forward. `history` has the oldest deploy first.
+fn goes_back(history: &[ProgramId], new: ProgramId) -> bool {
+    let Some(replaced) = history.iter().rfind(|id| **id != new) else {
+        return false;
+    };
+    history.iter().find(|id| **id == new || *id == replaced) == Some(&new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_deploy_of_an_earlier_program_goes_back() {
+        let last_goes_back = |deploys: &str| {
+            let mut history = Vec::from_iter(deploys.bytes().map(|it| ProgramId([it; 32])));
+            let new = history.pop().unwrap();
+            goes_back(&history, new)
+        };
+        assert_eq!(
+            ["aba", "abaa", "abca", "abacb"].map(last_goes_back),
+            [true; 4]
+        );
+        assert_eq!(
+            ["a", "aa", "abb", "abab", "abac"].map(last_goes_back),
+            [false; 5]
+        );
     }
 }

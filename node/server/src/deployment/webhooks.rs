@@ -1,8 +1,8 @@
-//! Checks and stores the incoming webhooks of the projects in a deploy.
+//! Checks and collects the incoming webhooks of the projects in a deploy.
 
 use std::collections::BTreeMap;
 
-use cluster::system::{ProjectWebhooks, SystemCommand};
+use cluster::system::ProjectWebhooks;
 use transport::Namespace;
 use vm::Semantics;
 
@@ -32,6 +32,14 @@ impl Deployment {
                 return Err(self.gateway.needs_upgrade("a webhook in the manifest"));
             }
             for (name, rule) in rules {
+                // The rule is stored as text, which the nodes of the previous release must be able to read.
+                if let Some(text) = &rule.tolerance_text
+                    && vm::duration_ms_under(text, system.semantics).is_none()
+                {
+                    return Err(self
+                        .gateway
+                        .needs_upgrade("this form of a webhook's `tolerance`"));
+                }
                 if let Some(other) = system.webhooks.get(&id(&name))
                     && Some(&other.project) != project.name.as_ref()
                     && let Ok(old) = Webhook::declared(namespace, &name, &other.rule)
@@ -48,28 +56,27 @@ impl Deployment {
         Ok(())
     }
 
-    /// Replaces the webhooks of each project with those of its manifest.
-    pub(super) async fn record_webhooks(
+    /// Returns the rules in the manifest of each project that has or had webhooks.
+    pub(super) fn declared_webhooks(
         &self,
         namespace: &Namespace,
         programs: &[Deployed],
-    ) -> Result<(), GatewayError> {
+    ) -> Vec<ProjectWebhooks> {
         let system = self.gateway.system();
         let projects = programs.iter().filter_map(|it| it.project.as_ref());
         let projects = BTreeMap::from_iter(
             projects.filter_map(|it| Some((it.name.clone()?, it.webhooks.clone()))),
         );
+        let mut declared = Vec::new();
         for (project, rules) in projects {
             if !rules.is_empty() || system.webhooks.values().any(|it| it.project == project) {
-                let namespace = namespace.clone();
-                let command = SystemCommand::SetWebhooks(ProjectWebhooks {
-                    namespace,
+                declared.push(ProjectWebhooks {
+                    namespace: namespace.clone(),
                     project,
                     rules,
                 });
-                self.record_and_apply(command).await?;
             }
         }
-        Ok(())
+        declared
     }
 }

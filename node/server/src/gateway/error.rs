@@ -55,9 +55,9 @@ pub enum GatewayError {
     /// The worker processed the message without replying. Holds the reason and the value passed to `fail`.
     #[error("{0}")]
     NoReply(String, Box<api::Outcome>),
-    /// The handler of a class worker threw. Holds the message, the error's `name`, `message` and own properties, and its code.
-    #[error("{0}")]
-    HandlerFailed(String, Option<api::JsonText>, String),
+    /// The handler of a class worker threw this error.
+    #[error("{}", .0.message)]
+    HandlerFailed(Box<api::ErrorView>),
     /// A function of the `query` option threw an error.
     #[error("{0}")]
     QueryFailed(String),
@@ -150,8 +150,9 @@ impl GatewayError {
         if let GatewayError::Script(diagnostics) = self {
             problem.diagnostics.clone_from(diagnostics);
         }
-        if let GatewayError::HandlerFailed(_, value, _) = self {
-            problem.value.clone_from(value);
+        if let GatewayError::HandlerFailed(error) = self {
+            problem.value.clone_from(&error.value);
+            problem.stack.clone_from(&error.stack);
         }
         if let GatewayError::NoReply(_, outcome) = self {
             problem.value = outcome.error.as_ref().and_then(|error| error.value.clone());
@@ -246,7 +247,7 @@ impl GatewayError {
             GatewayError::Refused(refusal) => {
                 return refused_hint(&refusal.code).map(str::to_owned);
             }
-            GatewayError::HandlerFailed(_, _, code) => api::limit_remedy(code)?,
+            GatewayError::HandlerFailed(error) => api::limit_remedy(&error.code)?,
             GatewayError::NoReply(_, outcome) => api::limit_remedy(&outcome.error.as_ref()?.code)?,
             GatewayError::UnknownWorker { guess: None, .. } => UNKNOWN_WORKER_HINT,
             GatewayError::NotReady | GatewayError::Starting(_) => {
@@ -295,7 +296,7 @@ fn refused_hint(code: &str) -> Option<&'static str> {
         }
         codes::NOT_RESUMED => {
             "deploy a fix that leaves the completed part of the run unchanged, or migrate with `troupe migrate` and its \
-             options first"
+             options first; if the fix is in another worker, resume with `--keep-program`"
         }
         codes::BACKUP_GONE => "start a new backup by omitting `cut` and `from`",
         codes::RUNNING => "send it a message with `troupe send`, or stop it with `troupe kill`",

@@ -17,7 +17,7 @@ use futures::future::try_join_all;
 use transport::{Address, Namespace, ShardId};
 use vm::Semantics;
 
-use super::queries::{Counts, Find, ListRow, ListRows, ProblemMembers};
+use super::queries::{Counts, Find, FindWaiting, ListRow, ListRows, ProblemMembers, WaitingRows};
 use super::{Consistency, Gateway, GatewayError};
 pub use parse::address_cursor;
 
@@ -169,7 +169,10 @@ impl Gateway {
     ) -> Result<SearchResult, GatewayError> {
         match problem.map(str::to_owned) {
             Some(id) => self.read(shard, ProblemMembers { id, search }).await,
-            None => self.read(shard, Find(search)).await,
+            None => match search.filter.wait_state {
+                Some(state) => self.read(shard, FindWaiting(search, state)).await,
+                None => self.read(shard, Find(search)).await,
+            },
         }
     }
 
@@ -227,7 +230,7 @@ impl Gateway {
                     limit: limit + 1 - found.len(),
                     work_max: WORK_MAX - work,
                 };
-                let more = self.read(shard, Find(search)).await?;
+                let more = self.find_positions(shard, None, search).await?;
                 found.extend(more.positions.into_iter().map(|one| (one.address, None)));
                 (after, work) = (more.stopped_at.map(|last| last.address), work + more.work);
             } else {
@@ -272,8 +275,7 @@ impl Gateway {
                 filter: filter.clone(),
                 snapshot_bytes_max,
             };
-            // The search has just brought the replica up to date.
-            self.query_shard(shard, query, Consistency::Local)
+            self.rows_in(shard, query)
         });
         let rows = try_join_all(reads).await?.into_iter().flatten();
         let mut rows: BTreeMap<Address, ListRow> =
@@ -281,6 +283,22 @@ impl Gateway {
         Ok(addresses
             .iter()
             .filter_map(|address| rows.remove(address))
+            .collect())
+    }
+
+    /// Reads locally, because the search has just brought the replica up to date.
+    async fn rows_in(&self, shard: ShardId, query: ListRows) -> Result<Vec<ListRow>, GatewayError> {
+        if !self.supports(Semantics::indexes_waits) {
+            return self.query_shard(shard, query, Consistency::Local).await;
+        }
+        let wanted = query.filter.wait_state;
+        let mut rows = self
+            .query_shard(shard, WaitingRows(query), Consistency::Local)
+            .await?;
+        rows.retain(|(waits, _)| wanted.is_none() || waits.state == wanted);
+        Ok(rows
+            .into_iter()
+            .map(|(waits, row)| ListRow { waits, ..row })
             .collect())
     }
 

@@ -7,9 +7,11 @@ mod admission;
 mod arrivals;
 mod bus;
 mod callbacks;
+mod deadlocks;
 mod error;
 mod history;
 mod idempotency;
+mod lineage;
 mod listen;
 mod listing;
 mod names;
@@ -17,7 +19,9 @@ mod normalization;
 pub(crate) mod outcomes;
 mod overview;
 mod parse;
+mod plans;
 mod program_cache;
+mod propagation;
 pub mod queries;
 mod reactive;
 mod reads;
@@ -48,12 +52,15 @@ use transport::{
 pub use admission::GatewayLimits;
 pub use bus::serve_bus;
 pub(crate) use callbacks::property_at;
+pub(crate) use deadlocks::watch_deadlocks;
 pub use error::GatewayError;
 pub(crate) use error::{CLOCK_BUSY, RUN_GONE, SPLIT_IMPOSSIBLE};
+pub(crate) use lineage::Activations;
 pub use listen::Listener;
 pub(crate) use listen::Wakeup;
 pub use listing::{InstanceList, address_cursor};
 pub use outcomes::MessageInfo;
+pub(crate) use plans::MigrationPath;
 pub use queries::DecodedInstance;
 pub use queries::expression::StateExpression;
 pub use queries::migration_check::MigrationTarget;
@@ -85,6 +92,7 @@ pub struct Gateway {
     message_bytes_max: usize,
     admission: admission::Admission,
     pub(crate) programs: program_cache::ProgramCache<vm::Program>,
+    plans: plans::PlanCache,
     expressions: queries::expression::ExpressionCache,
     sequence: AtomicU64,
     clock: AtomicU64,
@@ -109,6 +117,7 @@ impl Gateway {
             budget_max: limits.budget_max,
             message_bytes_max: limits.message_bytes_max,
             admission: admission::Admission::new(limits),
+            plans: plans::PlanCache::default(),
             programs: program_cache::ProgramCache::new(move |id| engine.shared(id)),
             expressions: queries::expression::ExpressionCache::default(),
             sequence: AtomicU64::new(1),
@@ -182,10 +191,7 @@ impl Gateway {
         let namespace = Namespace::new(namespace)?;
         let resolved = self.resolve_name(&namespace, name);
         let name = resolved.as_deref().unwrap_or(name);
-        Ok(match key {
-            Some(key) => Address::instance(namespace, name, key)?,
-            None => Address::bare(namespace, name)?,
-        })
+        Ok(self.stored(Address::new(namespace, name, key)?))
     }
 
     /// Assigns a request its sequence number, id, time and trace context.

@@ -44,6 +44,30 @@ impl Gateway {
         }
     }
 
+    /// Returns an address with the first name of its worker, under which a renamed worker is stored.
+    pub(crate) fn stored(&self, address: Address) -> Address {
+        self.system()
+            .renames
+            .aliases
+            .resolve(&address)
+            .unwrap_or(address)
+    }
+
+    /// Like [`Gateway::stored`], for `NAME` or `NAME/KEY` in a filter.
+    pub(crate) fn stored_text(&self, namespace: &Namespace, text: &str) -> String {
+        match Address::parse(namespace.clone(), text) {
+            Ok(address) => self.stored(address).to_string(),
+            Err(_) => text.to_owned(),
+        }
+    }
+
+    /// Returns the name of a worker in its deployed source, if that differs from its stored name.
+    pub(crate) fn present_name(&self, stored: &Address) -> Option<String> {
+        let system = self.system();
+        let present = system.present_name(stored.namespace(), stored.name());
+        (present != stored.name()).then(|| present.to_owned())
+    }
+
     /// Returns the deployed program of a worker.
     pub(super) async fn deployed(&self, to: &Address) -> Option<Arc<Program>> {
         let id = self.require_worker(to).await.ok()?;
@@ -183,7 +207,8 @@ impl Gateway {
                 match options {
                     Some(options) if options.reactive => {
                         format!(
-                            "{name} is a reactive function; read it with `troupe watch {name} ARGS`"
+                            "{name} is a reactive function; read it with `troupe watch {quoted_name} ARGS`",
+                            quoted_name = crate::terminal::shell_word(name)
                         )
                     }
                     Some(options) if is_default && (options.keyed() || !options.daemon) => format!(
@@ -191,10 +216,14 @@ impl Gateway {
                          list {name}`"
                     ),
                     _ if self.is_workflow(address).await => format!(
-                        "`troupe list {name}` shows the runs that have been started, and `troupe mailbox {name} --early` \
-                         the messages that wait for a start"
+                        "`troupe list {quoted_name}` shows the runs that have been started, and `troupe mailbox {quoted_name} --early` \
+                         the messages that wait for a start",
+                        quoted_name = crate::terminal::shell_word(name)
                     ),
-                    _ => format!("`troupe list {name}` shows its instances"),
+                    _ => format!(
+                        "`troupe list {quoted_name}` shows its instances",
+                        quoted_name = crate::terminal::shell_word(name)
+                    ),
                 }
             }
         };
@@ -206,7 +235,10 @@ impl Gateway {
 
     fn guess(&self, to: &Address) -> Option<String> {
         let names = self.names(to.namespace());
-        let names = names.iter().map(|(name, _)| name.as_str());
+        let system = self.system();
+        let names = names
+            .iter()
+            .map(|(name, _)| system.present_name(to.namespace(), name));
         vm::closest(to.name(), names).map(str::to_owned)
     }
 }

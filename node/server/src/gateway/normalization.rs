@@ -15,6 +15,7 @@ impl Gateway {
         let has = |name: &str| {
             let served = (namespace.clone(), name.to_owned());
             system.names.contains_key(&served)
+                || system.renames.aliases.get(namespace, name).is_some()
         };
         let mut others = spellings(typed).into_iter();
         others.find(|other| has(other) && !has(typed))

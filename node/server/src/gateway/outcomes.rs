@@ -39,7 +39,8 @@ impl MessageInfo {
 
 /// Converts a stored value to JSON.
 pub(crate) fn value(body: &Body) -> Result<JsonText, GatewayError> {
-    data(body).map(|data| JsonText::of(data.to_json()))
+    let data = vm::ErrorOrigin::removed_from(vm::reserved::without_progress(&data(body)?));
+    Ok(JsonText::of(data.to_json()))
 }
 
 /// Decodes a stored value.

@@ -9,12 +9,12 @@ use api::{
 use cluster::command::{Command, DismissRequest};
 use cluster::query::LetterFilter;
 use cluster::query::overview::{EXAMPLES_MAX, PROBLEMS_MAX, problem_id};
-use cluster::record::{Activity, ProblemKey, ProblemMember};
+use cluster::record::{Activity, ProblemKey, ProblemMember, WaitCounts};
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
 use vm::Semantics;
 
-use super::queries::{CountLetters, Minutes, Problems, ShardQuery};
+use super::queries::{CountLetters, CountWaits, Minutes, Problems, ShardQuery};
 use super::{Delivery, Gateway, GatewayError};
 
 /// The maximum number of dead letter groups in a response.
@@ -52,6 +52,29 @@ impl Gateway {
             is_more,
             indexing,
         })
+    }
+
+    /// Returns the counts of waits by worker, or `None` during an upgrade.
+    pub(crate) async fn wait_counts(
+        &self,
+        namespace: &Namespace,
+    ) -> Result<Option<BTreeMap<Address, WaitCounts>>, GatewayError> {
+        if !self.supports(Semantics::indexes_waits) {
+            return Ok(None);
+        }
+        let mut all = BTreeMap::<Address, WaitCounts>::new();
+        for shard in self
+            .query_all(CountWaits(namespace.clone()), Semantics::indexes_waits)
+            .await?
+        {
+            let Some(workers) = shard else {
+                return Ok(None);
+            };
+            for (name, counts) in workers {
+                all.entry(name).or_default().add(&counts);
+            }
+        }
+        Ok(Some(all))
     }
 
     /// Removes an instance's handler errors and unresolved side effects from one problem group, or from all.
@@ -160,7 +183,7 @@ fn problem_view(
     examples.truncate(EXAMPLES_MAX);
     let latest = examples.first()?;
     let id = problem_id(&key);
-    let (file, line) = key.location.unzip();
+    let (file, line) = key.location.filter(|(_, line)| *line > 0).unzip();
     Some(ProblemGroup {
         id,
         worker: key.worker.name().to_owned(),

@@ -30,15 +30,25 @@ pub enum Replied {
 impl Replied {
     /// Classifies a stored reply.
     fn of(body: Body) -> Result<Replied, GatewayError> {
-        let Some(fields) = error_fields(&outcomes::data(&body)?) else {
+        let reply = outcomes::data(&body)?;
+        let Some(fields) = error_fields(&reply) else {
             return Ok(Replied::Value(body));
         };
         let text = |name: &str| Some(fields.property(name)?.as_text()?.to_string_lossy());
+        let frames = vm::ErrorOrigin::of(&reply)
+            .into_iter()
+            .flat_map(|it| it.stack);
+        let stack = frames.map(|it| api::StackFrame {
+            function: it.function,
+            file: it.file,
+            line: it.line,
+            column: it.column,
+        });
         Ok(Replied::Threw(ErrorView {
             code: text("code").unwrap_or_else(|| HANDLER_FAILED.to_owned()),
             message: text("message").unwrap_or_default(),
             value: Some(JsonText::of(fields.to_json())),
-            stack: Vec::new(),
+            stack: stack.collect(),
         }))
     }
 
@@ -49,13 +59,7 @@ impl Replied {
     pub fn value(self, admitted: &Admitted) -> Result<JsonText, GatewayError> {
         let outcome = match self {
             Replied::Value(body) => return outcomes::value(&body),
-            Replied::Threw(error) => {
-                return Err(GatewayError::HandlerFailed(
-                    error.message,
-                    error.value,
-                    error.code,
-                ));
-            }
+            Replied::Threw(error) => return Err(GatewayError::HandlerFailed(Box::new(error))),
             Replied::Never(outcome) => outcome,
         };
         let error = outcome.error.as_ref();

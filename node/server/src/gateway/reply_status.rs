@@ -113,7 +113,7 @@ fn end_of(
     })
 }
 
-/// Returns the reason if a daemon can no longer reply to a message. For other workers, the result is the reply.
+/// Returns the reason if a daemon or a method can no longer reply to a message. For other workers, the result is the reply.
 fn why_no_reply(
     gateway: &Gateway,
     reader: &dyn StateRead,
@@ -128,6 +128,13 @@ fn why_no_reply(
         return Ok(None);
     };
     let worker = program.worker(&view.worker);
+    if view.status == InstanceStatus::Completed
+        && worker.is_some_and(|it| it.class().is_some() && program.is_workflow(it))
+    {
+        let run = cluster::engine::script::run(&program, snapshot);
+        let is_cut_off = run.is_ok_and(|run| run.holds(CallId::of_client(message.0)));
+        return Ok(is_cut_off.then_some("the run ended before the method had finished; end `run` with `await until(allMethodsFinished)`"));
+    }
     let Some(worker) = worker.filter(|worker| worker.options.daemon) else {
         return Ok(None);
     };

@@ -36,6 +36,7 @@ fn awaits_decision(error: &cluster::record::Failure) -> bool {
     let waiting = [
         vm::codes::RETRIES_EXHAUSTED,
         vm::codes::IN_DOUBT,
+        vm::codes::NO_HANDLER,
         vm::codes::CHANGED_RETRY,
     ];
     waiting.iter().any(|it| it.code == error.code)
@@ -75,6 +76,14 @@ impl Gateway {
             migration,
         };
         let command = match decision {
+            // If another operator has been faster, this decision must be refused, not dropped.
+            Some(decision) if self.supports(vm::Semantics::decides_for_groups) => {
+                let suspension = cluster::command::Suspension {
+                    run: view.run,
+                    step: view.step,
+                };
+                Command::DecideAt(request, decision, suspension)
+            }
             Some(decision) => Command::Decide(request, decision),
             None => Command::Resume(request),
         };
@@ -135,7 +144,10 @@ impl Gateway {
         plans: &ResumePlans,
     ) -> Result<Option<Arc<Fix>>, GatewayError> {
         let old = self.program(view.program, &view.address).await?;
-        let Some(new) = self.successor(view, &old).await? else {
+        let successor = self
+            .successor(&view.address, &old, &BTreeMap::new())
+            .await?;
+        let Some(new) = successor.filter(|new| new.hash() != old.hash()) else {
             return Ok(None);
         };
         let key = (view.program, ProgramId(new.hash().0), view.worker.clone());
@@ -148,10 +160,19 @@ impl Gateway {
             keys: old.edition().records_steps(),
             ..AcceptedRisks::default()
         };
-        let plan = Plan::new(&old, &new, &view.worker, accepted).map_err(|error| {
-            let message = format!("{} stays suspended: {error}", view.address);
-            GatewayError::Refused(Rejection::new(codes::NOT_RESUMED, message))
-        })?;
+        let planned = self
+            .plan_migration(&view.address, &old, &new, accepted, &[])
+            .await;
+        let plan = match planned {
+            Err(GatewayError::BadRequest(error)) => {
+                let message = format!("{} stays suspended: {error}", view.address);
+                return Err(GatewayError::Refused(Rejection::new(
+                    codes::NOT_RESUMED,
+                    message,
+                )));
+            }
+            planned => planned?.plan,
+        };
         let by = MigrationTarget {
             program: new.encode().into(),
             plans: vec![(view.program, plan.encode().into())],
@@ -161,34 +182,6 @@ impl Gateway {
                 .entry(key)
                 .or_insert(Arc::new(Fix { old, new, plan, by })),
         )))
-    }
-
-    /// Returns the program that has replaced that of a run. An unexported worker follows those that its script exports.
-    async fn successor(
-        &self,
-        view: &InstanceView,
-        old: &Program,
-    ) -> Result<Option<Arc<Program>>, GatewayError> {
-        let exported = old.workers().filter(|worker| worker.exported);
-        let mut names: Vec<&String> = exported.map(|worker| &worker.name).collect();
-        if names.contains(&&view.worker) {
-            names = vec![&view.worker];
-        }
-        let shard = self.shard_of(&view.address)?;
-        for name in names {
-            // The run's own shard knows of a deploy that this node's system state may still lack.
-            let name =
-                super::queries::Serving(Address::bare(view.address.namespace().clone(), name)?);
-            if let Some(id) = self.read(shard, name).await?
-                && id != view.program
-            {
-                let new = self.program(id, &view.address).await?;
-                if new.worker(&view.worker).is_some() {
-                    return Ok(Some(new));
-                }
-            }
-        }
-        Ok(None)
     }
 
     /// Checks the migration of a run. Returns `None` if it has left its old program in the meantime.

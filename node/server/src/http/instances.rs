@@ -103,8 +103,15 @@ async fn read(
     };
     let node = leader_name(context, shard);
     let details = context.inspection()?.instance_details(&shown.view).await?;
+    let awaits_runs = details.waiting.is_some_and(|it| it.awaits_runs);
     let mut view = views::instance(&shown, details, shard, node)?;
-    view.deadlock = gateway.deadlock(&shown.view).await;
+    view.present_name = gateway.present_name(address);
+    if awaits_runs && let Some(deadlock) = gateway.deadlock(address).await {
+        view.deadlock = Some(deadlock.to_string());
+        if deadlock.members().contains_key(address) {
+            view.wait_state = Some(vm::waiting::WaitState::Deadlocked.as_str().to_owned());
+        }
+    }
     if with_relations {
         views::add_relations(
             &mut view,
@@ -124,6 +131,19 @@ pub(super) async fn pause(
     let delivery = delivery(&headers, WaitName::Commit)?;
     context.gateway()?.pause(&target, true, &delivery).await?;
     show(&context, &target, Consistency::Linearisable).await
+}
+
+/// `POST /v1/unblock`. The path names no worker, because the action may affect any worker of the namespace.
+pub(super) async fn unblock(
+    State(context): State<Context>,
+    path: PathParameters,
+    body: super::request::Body,
+) -> Result<Json<api::UnblockView>, GatewayError> {
+    let request: api::UnblockRequest = body.json()?;
+    let gateway = context.gateway()?;
+    let typed = gateway.address(path.namespace(), &request.name, Some(&request.key))?;
+    let instance = gateway.resolve_key(typed).await?;
+    gateway.unblock(&instance).await.map(Json)
 }
 
 /// `?keep_program=`

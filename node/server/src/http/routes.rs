@@ -9,8 +9,8 @@ use api::{
     AdvanceClock, BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest,
     HistoryPage, JsonText, MessageView, MigrateRequest, MomentRequest, OutboxPage, QueryRequest,
     QuotaLimits, ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest,
-    SemanticsRequest, ServiceFailure, ServiceLimits, SplitRequest, StartBatch, StartMigration,
-    StartRequest, TransferRequest,
+    RollbackRequest, SemanticsRequest, ServiceFailure, ServiceLimits, SplitRequest, StartBatch,
+    StartMigration, StartRequest, TransferRequest,
 };
 use axum::extract::Request;
 use axum::http::header;
@@ -22,7 +22,7 @@ use tokio::sync::watch;
 
 use super::cluster::metrics::{RouteLatency, Timed};
 use super::cluster::{backup, health, metrics, quotas, recovery};
-use super::deploys::{jobs, programs, schedules, versions};
+use super::deploys::{jobs, programs, releases, schedules, versions};
 use super::history::{forks, replay, steps, stories};
 use super::instances::{dead_letters, lists, messages, outbox, query, reactive, search, workers};
 use super::openapi::describe::{
@@ -61,6 +61,7 @@ fn namespace_routes() -> impl Iterator<Item = Route> {
     let routes = instance_routes().into_iter().chain(inspection_routes());
     routes
         .chain(worker_routes())
+        .chain(schedule_and_dead_letter_routes())
         .chain(service_routes())
         .chain(job_routes())
 }
@@ -118,6 +119,8 @@ fn instance_routes() -> Vec<Route> {
             post "/workers/{name}/instances/{key}/restart" Operate => instances::restart,
                 restartInstance "Starts a new run in the deployed script, with the last run's state and mailbox."
                 [idempotent];
+            post "/unblock" Operate => instances::unblock,
+                unblockInstance "Ends the deadlock that an instance is part of or waits for." [body::<api::UnblockRequest>];
             post "/workers/{name}/instances/{key}/erase" Admin => instances::erasure::erase,
                 eraseInstance "Permanently removes an instance with its history, output, replies and dead letters.";
             post "/workers/{name}/instances/{key}/calls/{call}/retry" Operate => calls::retry,
@@ -190,7 +193,12 @@ fn worker_routes() -> Vec<Route> {
                 undeploy "Undeploys a worker. Running instances continue.";
             post "/programs/{name}/rollback" Deploy => programs::rollback,
                 rollback "Restores the previous program of a worker, and migrates its instances back."
-                [body::<MigrateRequest>];
+                [body::<MigrateRequest>, idempotent];
+            get "/releases" Read => releases::list,
+                listReleases "Lists the releases of projects, with the instances that run each.";
+            post "/releases/rollback" Deploy => releases::rollback,
+                rollbackProject "Restores an earlier release of a project, and migrates its instances back."
+                [body::<RollbackRequest>, idempotent];
             post "/workers/{name}/pause" Operate => workers::pause,
                 pauseWorker "Pauses all instances of a worker, and holds its queued work.";
             post "/workers/{name}/resume" Operate => workers::resume,
@@ -206,6 +214,11 @@ fn worker_routes() -> Vec<Route> {
             delete "/quota" Admin => quotas::clear,
                 clearQuota "Removes the quota of the namespace.";
         }
+    }
+}
+
+fn schedule_and_dead_letter_routes() -> Vec<Route> {
+    routes! {
         "Schedules" {
             get "/schedules" Read => schedules::list,
                 listSchedules "Lists the schedules.";

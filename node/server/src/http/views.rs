@@ -6,12 +6,13 @@ use api::{
 };
 use cluster::query::InstanceView as Instance;
 use cluster::record::{
-    Fact, Failure, HistoryRecord, MessageFate, OutputRecord, TurnInput, shown_status,
+    DisplayStatus, Fact, Failure, HistoryRecord, MessageFate, OutputRecord, TurnInput, shown_status,
 };
 use sandbox::recording::SourceLine;
 use transport::{Incarnation, ShardId};
 use vm::Data;
 use vm::text::Text;
+use vm::waiting::WaitState;
 
 use crate::gateway::outcomes::{data, failure, turn_outcome, value};
 use crate::gateway::queries::ListRow;
@@ -38,6 +39,7 @@ pub fn instance(
     let computed = shown.computed.as_ref().map(data).transpose()?;
     let computed = computed.map(|shown| reactive(&instance.address, &shown));
     Ok(InstanceView {
+        present_name: None,
         name: instance.address.name().to_owned(),
         key: key(&instance.address),
         run: instance.run.to_string(),
@@ -46,6 +48,7 @@ pub fn instance(
         state: state.iter().map(value).collect::<Result<_, _>>()?,
         mailbox: instance.mailbox,
         deadlock: None,
+        wait_state: details.waiting.map(|it| it.state.as_str().to_owned()),
         edition: details.edition,
         is_class: details.is_class,
         program: instance.program.to_string(),
@@ -179,9 +182,10 @@ fn remarks(shown: &DecodedInstance) -> Result<Vec<String>, GatewayError> {
 }
 
 /// Builds the list entry of an instance.
-pub fn summary(row: ListRow, shard: ShardId) -> InstanceSummary {
+pub fn summary(row: ListRow, shard: ShardId, present_name: Option<String>) -> InstanceSummary {
     let instance = &row.view;
     InstanceSummary {
+        present_name,
         name: instance.address.name().to_owned(),
         key: key(&instance.address),
         status: status(instance),
@@ -192,7 +196,29 @@ pub fn summary(row: ListRow, shard: ShardId) -> InstanceSummary {
         program: instance.program.to_string(),
         error: instance.error.as_ref().map(failure),
         waits_at: row.waits_at.as_ref().map(line),
+        wait_state: row.waits.state.map(|it| it.as_str().to_owned()),
+        waiting_for: waiting_for(&row).map(str::to_owned),
         labels: row.labels,
+    }
+}
+
+fn waiting_for(row: &ListRow) -> Option<&str> {
+    let in_general = |state: WaitState| match state {
+        WaitState::Idle => "a message",
+        WaitState::Sleeping => "a timer",
+        WaitState::Calling | WaitState::Deadlocked => "a reply",
+        WaitState::Queued => "a slot of its `limit`",
+        WaitState::Retrying => "its next attempt",
+    };
+    match row.view.display_status() {
+        DisplayStatus::Waiting => row
+            .waits
+            .text
+            .as_deref()
+            .or(row.waits.state.map(in_general)),
+        DisplayStatus::Paused | DisplayStatus::Suspended => Some("an operator"),
+        DisplayStatus::BackingOff => Some("the end of its backoff"),
+        DisplayStatus::Completed | DisplayStatus::Failed | DisplayStatus::Killed => None,
     }
 }
 

@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 
 use cluster::engine::script;
 use cluster::query::InstanceView;
-use cluster::record::{InstanceStatus, LabelsRecord};
+use cluster::record::{DisplayStatus, InstanceStatus, LabelsRecord};
 use sandbox::recording::SourceLine;
 use vm::Semantics;
+use vm::waiting::Waiting;
 use vm::{Program, Unresolved, Worker, WorkerDefinition};
 
 use super::Inspection;
@@ -39,6 +40,8 @@ pub struct InstanceDetails {
     pub waits_until_ms: Option<u64>,
     /// The services, workers and children from which the run awaits a reply; `limit` if it awaits a concurrency slot.
     pub waits_for: Vec<String>,
+    /// The kind of its waits, if its status is `waiting`.
+    pub waiting: Option<Waiting>,
     /// The open service calls.
     pub calls: Vec<api::CallView>,
     /// The suspended calls of an async or class worker.
@@ -56,6 +59,7 @@ impl Inspection {
         &self,
         view: &InstanceView,
     ) -> Result<InstanceDetails, GatewayError> {
+        let is_waiting = view.display_status() == DisplayStatus::Waiting;
         let Ok(program) = self.gateway.program(view.program, &view.address).await else {
             return Ok(InstanceDetails {
                 waits_until_ms: view.restarts_at_ms(),
@@ -100,6 +104,9 @@ impl Inspection {
                 None => Vec::new(),
             },
             waits_at,
+            waiting: waiting
+                .filter(|_| is_waiting)
+                .map(|run| run.waiting(&program)),
             stacks: started
                 .and_then(|run| run.stacks(&program))
                 .unwrap_or_default(),

@@ -3,14 +3,13 @@
 //! A batch first stores the set of instances, so that it acts on exactly the set that a dry run showed. Each action has
 //! an idempotency key, so a node that takes over the batch restarts or ends no instance twice.
 
+mod actions;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::{BatchAction, BatchFailure, BatchView, InstanceFilter, StartBatch};
 use bytes::Bytes;
-use cluster::codes;
-use cluster::outcome::Rejection;
-use cluster::record::DisplayStatus;
 use cluster::system::{Job, JobStatus};
 use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -21,8 +20,9 @@ use vm::Semantics;
 use super::checkpoint::{Checkpoints, Progress, is_running, unless_cancelled};
 use super::selection::{self, Selected};
 use super::{CONCURRENT, Jobs, is_transient, view};
-use crate::gateway::{Consistency, Delivery, GatewayError, GroupDecision, KillCall, ResumePlans};
+use crate::gateway::{GatewayError, GroupDecision, ResumePlans};
 use crate::inspection::Inspection;
+use actions::Effect;
 
 const FAILURES_MAX: usize = 1000;
 const EXAMPLES: usize = 10;
@@ -62,6 +62,9 @@ impl Jobs {
         let (filter, selection) = match (start.filter, start.instances.is_empty(), start.selection)
         {
             (Some(filter), true, None) => {
+                filter
+                    .require_conditions()
+                    .map_err(GatewayError::BadRequest)?;
                 // Reject an invalid filter now, rather than in the background.
                 self.gateway
                     .find_instances(namespace, &filter, None)
@@ -171,14 +174,75 @@ impl Jobs {
         if request.dry_run {
             return Ok(());
         }
-        let remaining = instances
-            .into_iter()
-            .skip(checkpoints.progress.done as usize);
+        if matches!(
+            request.action,
+            BatchAction::Cancel | BatchAction::Kill | BatchAction::Restart
+        ) {
+            self.act_on_queued(job, request, &instances, checkpoints)
+                .await?;
+        }
+        self.act_on_rest(job, request, &instances, checkpoints)
+            .await
+    }
+
+    /// Acts on the runs that wait for a `limit`. They would otherwise start in the slots that the batch frees.
+    async fn act_on_queued(
+        &self,
+        job: &Job,
+        request: &Request,
+        instances: &[Selected],
+        checkpoints: &mut Checkpoints<'_>,
+    ) -> Result<(), GatewayError> {
+        let first = checkpoints
+            .progress
+            .searched
+            .max(checkpoints.progress.done as usize);
+        let remaining =
+            (first..instances.len()).take_while(|_| is_running(&self.gateway.system(), job));
+        let actions = stream::iter(remaining).map(|position| async move {
+            let result = self.act_if_queued(job, request, &instances[position]).await;
+            (position, result)
+        });
+        let mut results = actions.buffered(CONCURRENT);
+        let mut due = Instant::now() + CHECKPOINT_EVERY;
+        while let Some((position, result)) = results.next().await {
+            match result {
+                Ok(Effect::Changed) => checkpoints.progress.dequeued.insert(position),
+                Err(error) if is_transient(&error) => {
+                    checkpoints.save(JobStatus::Running, None).await?;
+                    return Err(error);
+                }
+                // The second pass tries again, and reports a failure.
+                Ok(Effect::Skipped) | Err(_) => {}
+            }
+            checkpoints.progress.searched = position + 1;
+            if Instant::now() >= due {
+                checkpoints.save(JobStatus::Running, None).await?;
+                due = Instant::now() + CHECKPOINT_EVERY;
+            }
+        }
+        Ok(())
+    }
+
+    async fn act_on_rest(
+        &self,
+        job: &Job,
+        request: &Request,
+        instances: &[Selected],
+        checkpoints: &mut Checkpoints<'_>,
+    ) -> Result<(), GatewayError> {
+        let remaining = checkpoints.progress.done as usize..instances.len();
         // After a cancellation, the actions in flight finish, so that the counts are exact.
         let remaining = remaining.take_while(|_| is_running(&self.gateway.system(), job));
         let plans = &ResumePlans::default();
-        let actions = stream::iter(remaining).map(|selected| async move {
-            let result = self.act(job, request, plans, &selected).await;
+        let dequeued = &checkpoints.progress.dequeued.clone();
+        let actions = stream::iter(remaining).map(|position| async move {
+            let selected = &instances[position];
+            let result = if dequeued.contains(position) {
+                Ok(Effect::Changed)
+            } else {
+                self.act(job, request, plans, selected).await
+            };
             (selected.instance().to_owned(), result)
         });
         let mut results = actions.buffered(CONCURRENT);
@@ -221,86 +285,16 @@ impl Jobs {
         }
         counts
     }
-
-    /// Fails if a resumed run has hit a bug again.
-    async fn require_unsuspended(&self, target: &Address) -> Result<(), GatewayError> {
-        let view = self
-            .gateway
-            .latest_run(target, Consistency::Linearisable)
-            .await?;
-        let view = view.filter(|view| view.display_status() == DisplayStatus::Suspended);
-        let Some(error) = view.and_then(|view| view.error) else {
-            return Ok(());
-        };
-        let message = format!("suspended again: [{}] {:.200}", error.code, error.message);
-        Err(GatewayError::Refused(Rejection::new(
-            codes::NOT_RESUMED,
-            message,
-        )))
-    }
-
-    async fn act(
-        &self,
-        job: &Job,
-        request: &Request,
-        plans: &ResumePlans,
-        selected: &Selected,
-    ) -> Result<(), GatewayError> {
-        let instance = selected.instance();
-        let target = Address::parse(job.definition.namespace.clone(), instance)?;
-        let digest = blake3::hash(instance.as_bytes()).to_hex();
-        let delivery = Delivery {
-            idempotency_key: Some(format!("batch-{}-{digest}", job.definition.id)),
-            ..Delivery::default()
-        };
-        if let Selected::Suspended(_, suspension) = selected
-            && let Some(decision) = &request.decision
-        {
-            return self
-                .gateway
-                .decide_at(&target, *suspension, decision, plans, &delivery)
-                .await;
-        }
-        match request.action {
-            BatchAction::Pause => self.gateway.pause(&target, true, &delivery).await,
-            BatchAction::Resume => {
-                self.gateway
-                    .resume(&target, (Some(plans), None), &delivery)
-                    .await?;
-                self.require_unsuspended(&target).await
-            }
-            BatchAction::Dismiss => {
-                let problem = request
-                    .filter
-                    .as_ref()
-                    .and_then(|filter| filter.problem.clone());
-                self.gateway.dismiss(&target, problem, &delivery).await
-            }
-            BatchAction::Retry => {
-                Inspection::new(Arc::clone(&self.gateway))
-                    .retry_calls(&target)
-                    .await
-            }
-            BatchAction::Restart => self.gateway.restart(&target, &delivery).await,
-            BatchAction::Cancel | BatchAction::Kill => {
-                let undo = request.action == BatchAction::Cancel;
-                self.gateway
-                    .kill(&KillCall {
-                        target,
-                        undo,
-                        delivery,
-                    })
-                    .await
-                    .map(drop)
-            }
-        }
-    }
 }
 
-fn count(progress: &mut Progress, instance: String, result: Result<(), GatewayError>) {
+fn count(progress: &mut Progress, instance: String, result: Result<Effect, GatewayError>) {
+    progress.dequeued.remove(progress.done as usize);
     progress.done += 1;
     match result.map_err(|error| error.problem()) {
-        Ok(()) => progress.succeeded += 1,
+        Ok(effect) => {
+            progress.succeeded += 1;
+            progress.skipped += u64::from(effect == Effect::Skipped);
+        }
         Err(problem) if progress.failures.len() < FAILURES_MAX => {
             progress.failures.push(BatchFailure {
                 instance,
@@ -325,7 +319,8 @@ fn batch_view(job: &Job) -> Option<BatchView> {
         decision: request.decision.map(|it| it.decision),
         filter: request.filter,
         selected: progress.total,
-        succeeded: progress.succeeded,
+        succeeded: progress.succeeded.saturating_sub(progress.skipped) + progress.dequeued.count(),
+        skipped: progress.skipped,
         failed: progress.done.saturating_sub(progress.succeeded),
         examples: progress.examples,
         failures: progress.failures,

@@ -23,8 +23,14 @@ pub(super) struct Progress {
     pub(super) total: u64,
     /// The part of `total` that is done.
     pub(super) done: u64,
-    /// The number of instances that the job has changed.
+    /// The number of instances that the job has changed or skipped. Earlier releases count all others as failed.
     pub(super) succeeded: u64,
+    /// The part of `succeeded` for which there was nothing to do.
+    pub(super) skipped: u64,
+    /// The part of `total` that a batch has searched for queued runs.
+    pub(super) searched: usize,
+    /// The queued runs on which a batch has acted, and which `done` does not include yet.
+    pub(super) dequeued: Positions,
     pub(super) examples: Vec<String>,
     pub(super) failures: Vec<BatchFailure>,
     pub(super) repeated_calls: std::collections::BTreeMap<String, u64>,
@@ -34,6 +40,33 @@ pub(super) struct Progress {
     /// still hold their data.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) erased: Vec<String>,
+}
+
+/// A set of positions in a selection, as a bitmap, which keeps checkpoints small.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Positions(Vec<u32>);
+
+impl Positions {
+    pub(super) fn insert(&mut self, position: usize) {
+        self.0.resize(self.0.len().max(position / 32 + 1), 0);
+        self.0[position / 32] |= 1 << (position % 32);
+    }
+
+    pub(super) fn remove(&mut self, position: usize) {
+        if let Some(word) = self.0.get_mut(position / 32) {
+            *word &= !(1 << (position % 32));
+        }
+    }
+
+    pub(super) fn contains(&self, position: usize) -> bool {
+        self.0
+            .get(position / 32)
+            .is_some_and(|word| *word & (1 << (position % 32)) != 0)
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.0.iter().map(|word| u64::from(word.count_ones())).sum()
+    }
 }
 
 impl Progress {

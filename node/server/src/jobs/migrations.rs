@@ -11,7 +11,7 @@ use vm::Semantics;
 
 use super::checkpoint::{Checkpoints, Progress, unless_cancelled};
 use super::{Jobs, view};
-use crate::deployment::{MigrationOptions, with_children};
+use crate::deployment::{MigrationOptions, Moves, Reach, Target};
 use crate::gateway::GatewayError;
 
 const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -75,6 +75,8 @@ impl Jobs {
             options,
         };
         if request.is_rollback && !request.options.dry_run {
+            let moves = self.moves_of(&name, &request).await?;
+            self.deployment.offer_moves(&moves).await?;
             self.deployment.reactivate(&name, &program, client).await?;
         }
         let job = self
@@ -135,6 +137,17 @@ impl Jobs {
             .collect()
     }
 
+    async fn moves_of(&self, name: &Address, request: &Request) -> Result<Moves, GatewayError> {
+        let target = Target {
+            program: self.deployment.version(name, &request.program).await?,
+            names: vec![request.worker.clone()],
+            is_back: request.is_rollback,
+        };
+        self.deployment
+            .plan_moves(name.namespace(), vec![target])
+            .await
+    }
+
     pub(super) async fn run_migration(
         &self,
         job: &Job,
@@ -142,19 +155,27 @@ impl Jobs {
         checkpoints: &mut Checkpoints<'_>,
     ) -> Result<(), GatewayError> {
         let name = Address::bare(job.definition.namespace.clone(), &request.worker)?;
-        let program = self.deployment.version(&name, &request.program).await?;
-        let names = if request.options.follow {
-            vec![name.clone()]
+        let mut moves = self.moves_of(&name, request).await?;
+        let options = MigrationOptions::parse(&request.options)?;
+        let reach = if request.options.follow {
+            moves.retain_worker(&name);
+            Reach::Actors
         } else {
-            with_children(&name, &program)?
+            Reach::Migrate(&options)
         };
-        let mut options = MigrationOptions::parse(&request.options)?;
-        options.accepted.back = request.is_rollback;
-        let (dry_run, moved_before) = (request.options.dry_run, checkpoints.progress.succeeded);
-        checkpoints.progress.total = (names.len() * self.gateway.shards().len()) as u64;
-        let migrating = self
-            .deployment
-            .migrate_workers(&names, &program, &options, dry_run);
+        let dry_run = request.options.dry_run;
+        let moved_before = checkpoints.progress.succeeded;
+        checkpoints.progress.total = (moves.workers() * self.gateway.shards().len()) as u64;
+        let migrating = async {
+            if dry_run {
+                return self.deployment.preview_moves(&moves, reach).await;
+            }
+            let followed = self
+                .deployment
+                .finish_counting(&moves, reach, &options.progress)
+                .await;
+            followed.map(|followed| followed.migrations)
+        };
         let mut migrating = Box::pin(unless_cancelled(&self.gateway, job, Box::pin(migrating)));
         let migrated = loop {
             if let Ok(result) = tokio::time::timeout(REPORT_EVERY, &mut migrating).await {

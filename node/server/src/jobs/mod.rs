@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use transport::{MessageId, Namespace};
 
-use crate::deployment::Deployment;
+use crate::deployment::{Deployment, is_transient};
 use crate::gateway::{Gateway, GatewayError};
 use checkpoint::{Checkpoints, Progress};
 use vm::Semantics;
@@ -179,11 +179,6 @@ impl Jobs {
             tokio::time::sleep(POLL_EVERY).await;
         }
     }
-}
-
-/// Returns whether a retry may succeed.
-fn is_transient(error: &GatewayError) -> bool {
-    matches!(error.problem().status, 429 | 503 | 504 | 507)
 }
 
 fn view(job: &Job, progress: &Progress) -> JobView {

@@ -92,7 +92,13 @@ impl Jobs {
                 format!("a batch can list at most {LISTED_MAX} instances; use a filter for more");
             return Err(GatewayError::BadRequest(detail));
         }
-        let parse = |text: &String| Ok(plain(&Address::parse(namespace.clone(), text)?));
+        let parse = |text: &String| {
+            Ok(plain(
+                &self
+                    .gateway
+                    .stored(Address::parse(namespace.clone(), text)?),
+            ))
+        };
         let instances: BTreeSet<String> = instances
             .iter()
             .map(parse)

@@ -131,7 +131,12 @@ pub fn decrypted<'a>(
     // Editors may add a byte order mark or spaces, which age rejects.
     let bytes = std::fs::read(path).with_context(unusable)?;
     let text = vm::data::decode_text(&bytes).with_context(unusable)?;
-    let text = Vec::from_iter(text.lines().map(str::trim)).join("\n");
+    let text = Vec::from_iter(
+        text.lines()
+            .flat_map(|line| line.split('\r'))
+            .map(str::trim),
+    )
+    .join("\n");
     let keys = IdentityFile::from_buffer(text.as_bytes()).with_context(unusable)?;
     let keys = keys.into_identities().with_context(unusable)?;
     let plain =

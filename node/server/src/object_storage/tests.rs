@@ -10,6 +10,7 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cluster_raft::backup::{Header, Record, format};
+use futures::StreamExt;
 use object_store::aws::AmazonS3Builder;
 use parking_lot::Mutex;
 use transport::{ClusterId, Incarnation};
@@ -140,4 +141,40 @@ async fn a_backup_beyond_the_size_of_an_object_is_stored_in_volumes() {
         bucket.delete(listed).await.unwrap();
         assert!(objects.lock().complete.is_empty());
     }
+}
+
+/// A restore reads the start of an incremental backup, and then its base. The first response may be complete by then, so
+/// that the second download reuses its connection.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_download_that_is_not_read_does_not_block_another() {
+    /// Returns as many bytes as the object's name says, each in a chunk of its own.
+    async fn trickle(uri: Uri) -> Response {
+        let size: usize = uri.path().replace("/bucket/", "").parse().unwrap();
+        let chunks = futures::stream::iter(0..size).then(|_| async {
+            // Chunks that arrive together would be read as one.
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            std::io::Result::Ok("x")
+        });
+        let length = [("content-length", size.to_string())];
+        (length, axum::body::Body::from_stream(chunks)).into_response()
+    }
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let builder = AmazonS3Builder::new()
+        .with_endpoint(format!("http://{}", listener.local_addr().unwrap()))
+        .with_skip_signature(true);
+    tokio::spawn(axum::serve(listener, axum::Router::new().fallback(trickle)).into_future());
+    // Without patience, a request that hangs fails instead of being repeated.
+    let bucket = Bucket::build(builder, "s3://bucket".parse().unwrap(), Duration::ZERO).unwrap();
+    let read = |download| std::io::read_to_string(download).unwrap().len();
+    tokio::task::block_in_place(|| {
+        let unread = Vec::from_iter((1..=8).map(|size| bucket.download(&size.to_string())));
+        assert_eq!(read(bucket.download("20").unwrap()), 20);
+        let later = Vec::from_iter((1..=8).map(|_| bucket.download("2")));
+        for download in later {
+            assert_eq!(read(download.unwrap()), 2);
+        }
+        for (download, size) in unread.into_iter().zip(1..) {
+            assert_eq!(read(download.unwrap()), size);
+        }
+    });
 }

@@ -5,13 +5,14 @@
 
 use std::io::{self, Read, Write};
 use std::pin::pin;
-use std::sync::{Arc, mpsc as blocking};
+use std::sync::{Arc, LazyLock, mpsc as blocking};
 
 use anyhow::Context;
 use bytes::{Buf, Bytes};
 use cluster_raft::backup::Summary;
 use futures::{Stream, StreamExt};
 use object_store::{GetOptions, GetRange, ObjectStore};
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
 
 use super::bucket::Bucket;
@@ -19,6 +20,15 @@ use super::contents::Contents;
 use super::encryption::Recipients;
 use super::location::volume_name;
 use super::multipart::Upload;
+
+/// Drives the connections of downloads. They are pooled, so they must not depend on the thread of one download, which
+/// blocks while its reader pauses.
+static CONNECTIONS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()
+});
 
 impl Bucket {
     /// Verifies, encrypts and uploads a backup.
@@ -87,9 +97,7 @@ impl Bucket {
     pub fn download(&self, name: &str) -> anyhow::Result<impl Read + use<>> {
         let (bucket, name) = (self.clone(), name.to_owned());
         let (sender, chunks) = blocking::sync_channel(4);
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?;
+        let runtime = CONNECTIONS.as_ref().context("cannot start the download")?;
         let download = async move {
             if let Err(error) = bucket.receive_volumes(&name, &sender).await {
                 let error = io::Error::other(bucket.explain("download", &name, &error));

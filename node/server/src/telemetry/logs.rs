@@ -1,7 +1,8 @@
 //! Writes logs to standard error as text or JSON, filtered by `TROUPE_LOG` (`LEVEL` or `TARGET=LEVEL`).
 //!
-//! Continuation lines are prefixed, so logged data cannot forge a log record.
+//! Continuation lines are prefixed, and control characters escaped, so logged data cannot forge a log record.
 
+use std::borrow::Cow;
 use std::io::{self, IsTerminal, Write};
 
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use super::{operations, stderr};
+use crate::terminal::escape;
 
 /// The format of the log on standard error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
@@ -38,8 +40,12 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
     let colours = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
         && std::io::stderr().is_terminal();
     let records = tracing_subscriber::fmt::layer()
-        .with_writer(move || EscapingWriter(stderr::Stderr, format))
-        .with_ansi(colours);
+        .with_writer(move || EscapingWriter {
+            output: stderr::Stderr,
+            format,
+            colours,
+        })
+        .with_ansi(false);
     let records = match format {
         LogFormat::Text => records.with_target(false).boxed(),
         LogFormat::Json => records.json().flatten_event(true).boxed(),
@@ -63,9 +69,25 @@ fn default_filter(default: Option<&str>) -> Targets {
 /// The prefix of a record's continuation lines.
 const CONTINUED: &str = "    | ";
 
-/// Escapes line breaks within records, which may contain data from workers and clients, and adds the trace id
+/// Escapes control characters within records, which may contain data from workers and clients, and adds the trace id
 /// of the current operation.
-struct EscapingWriter<W>(W, LogFormat);
+struct EscapingWriter<W> {
+    output: W,
+    format: LogFormat,
+    colours: bool,
+}
+
+/// Colours the level, which is the second word. Colours from the formatter could not be told from logged ones.
+fn colour_level(record: &str) -> String {
+    let level = record.split_whitespace().nth(1).unwrap_or_default();
+    let colour = match level {
+        "ERROR" => 31,
+        "WARN" => 33,
+        "INFO" => 32,
+        _ => 34,
+    };
+    record.replacen(level, &format!("\x1b[{colour}m{level}\x1b[0m"), 1)
+}
 
 impl<W: Write> Write for EscapingWriter<W> {
     fn write(&mut self, record: &[u8]) -> io::Result<usize> {
@@ -73,10 +95,14 @@ impl<W: Write> Write for EscapingWriter<W> {
         let text = crate::readable_secrets::redact(&text);
         let ends = text.ends_with('\n');
         let inside = text.strip_suffix('\n').unwrap_or(&text);
-        let inside = inside.replace('\r', "\\r");
+        let inside: Cow<'_, str> = match self.format {
+            LogFormat::Text if self.colours => colour_level(&escape(inside)).into(),
+            LogFormat::Text => escape(inside),
+            LogFormat::Json => Cow::Borrowed(inside),
+        };
         let mut whole = inside.replace('\n', &format!("\n{CONTINUED}"));
         if let Some(trace) = operations::current_trace() {
-            match self.1 {
+            match self.format {
                 LogFormat::Text => whole.push_str(&format!(" trace={trace}")),
                 LogFormat::Json => whole.insert_str(1, &format!(r#""trace":"{trace}","#)),
             }
@@ -84,12 +110,12 @@ impl<W: Write> Write for EscapingWriter<W> {
         if ends {
             whole.push('\n');
         }
-        self.0.write_all(whole.as_bytes())?;
+        self.output.write_all(whole.as_bytes())?;
         Ok(record.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
+        self.output.flush()
     }
 }
 
@@ -100,12 +126,16 @@ mod tests {
     #[test]
     fn a_record_cannot_forge_another() {
         let mut written = Vec::new();
-        let record = "10:00 INFO hello\r\n10:01 ERROR the disk is gone\n";
-        EscapingWriter(&mut written, LogFormat::Text)
-            .write_all(record.as_bytes())
-            .unwrap();
+        let record = "10:00 INFO \x1b[8mhello\r\n10:01 ERROR the disk is gone\n";
+        let mut writer = EscapingWriter {
+            output: &mut written,
+            format: LogFormat::Text,
+            colours: true,
+        };
+        writer.write_all(record.as_bytes()).unwrap();
         let lines = String::from_utf8(written).unwrap();
-        let expected = "10:00 INFO hello\\r\n    | 10:01 ERROR the disk is gone\n";
+        let expected =
+            "10:00 \x1b[32mINFO\x1b[0m \\u001b[8mhello\\r\n    | 10:01 ERROR the disk is gone\n";
         assert_eq!(lines, expected);
     }
 }

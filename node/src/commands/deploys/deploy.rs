@@ -10,7 +10,7 @@ use api::{
 };
 use server::deployment::{Scripts, is_same_file};
 
-use super::migration_report;
+use super::{migration_report, outcome};
 use crate::arguments::ProjectArguments;
 use crate::arguments::{DeployArguments, Output};
 use crate::client::Client;
@@ -42,6 +42,7 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     } else {
         ExitCode::SUCCESS
     };
+    let code = outcome::exit_code(&response.outcome, code);
     if arguments.client.output == Output::Json {
         output::json(&response)?;
         return Ok(code);
@@ -54,12 +55,22 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
             eprintln!("{}", obsolete(worker, true));
         }
         migration_report::dry_run(&response.migrated, restart);
-        return Ok(code);
+    } else {
+        print_deployed(&client, &mut response, wanted)?;
     }
+    outcome::print(&response.outcome, arguments.dry_run);
+    Ok(code)
+}
+
+fn print_deployed(
+    client: &Client,
+    response: &mut DeployResponse,
+    has_migrated: bool,
+) -> anyhow::Result<()> {
     let rows = response.programs.iter().flat_map(|program| {
         program.workers.iter().map(|worker| {
             let row = vec![
-                worker.name.clone(),
+                worker.shown_name().to_owned(),
                 worker.kind().into(),
                 program.file.clone(),
                 program.hash[..12].to_owned(),
@@ -68,23 +79,29 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
         })
     });
     output::workers(&["worker", "kind", "file", "program"], rows);
+    for release in &response.outcome.releases {
+        output::line(&format!(
+            "{} is at release {}",
+            release.project, release.number
+        ));
+    }
     migration_report::show(&response.migrated);
     response.moving.iter().for_each(print_moving);
-    if wanted {
+    if has_migrated {
         // The migration report already lists the instances that keep the old program.
         response.older.clear();
     }
     let outdated = response.older.iter().map(|older| &older.name);
     super::suspended::print_hints(
-        &client,
+        client,
         outdated.chain(response.migrated.iter().map(|migrated| &migrated.name)),
     );
     crate::commands::services::show(&response.services);
-    omit_unknown_services(&mut response);
-    for remark in remarks(&client, &response)? {
+    omit_unknown_services(response);
+    for remark in remarks(client, response)? {
         eprintln!("{remark}");
     }
-    Ok(code)
+    Ok(())
 }
 
 fn print_moving(moving: &api::MovingView) {
@@ -137,7 +154,10 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
         .flat_map(|deployed| &deployed.workers);
     notes.extend(deployed.filter_map(|worker| {
         let next = worker.next_run.as_ref()?;
-        Some(format!("the next run of {} is at {next}", worker.name))
+        Some(format!(
+            "the next run of {} is at {next}",
+            worker.shown_name()
+        ))
     }));
     notes.extend(
         response
@@ -177,8 +197,9 @@ pub(in crate::commands) fn obsolete(worker: &ObsoleteView, is_dry_run: bool) -> 
         ""
     };
     format!(
-        "{file} no longer defines {name}, which remains deployed{}; remove it with {prune}`troupe undeploy {name}`",
-        trigger.unwrap_or_default()
+        "{file} no longer defines {name}, which remains deployed{}; remove it with {prune}`troupe undeploy {quoted_name}`",
+        trigger.unwrap_or_default(),
+        quoted_name = output::shell_word(name)
     )
 }
 
@@ -205,7 +226,7 @@ fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<St
             notes.push(format!("{name} of the project {project} was replaced; rename one of them, or use another namespace, to keep both"));
         } else if !is_same_file(file, &deployed.file) {
             notes.push(format!(
-                "{name} from {file} was replaced by {name} from {}; rename one of them to keep both",
+                "{name} from {file} was replaced by {name} from {}; unless it has only moved, rename one of them to keep both",
                 deployed.file
             ));
         }
@@ -291,6 +312,7 @@ mod tests {
 
     fn response(file: &str, before: &str, lost: &[&str]) -> DeployResponse {
         let worker = WorkerView {
+            present_name: None,
             name: "Cart".to_owned(),
             daemon: false,
             keyed: false,
@@ -322,6 +344,7 @@ mod tests {
             moving: Vec::new(),
             obsolete: Vec::new(),
             migrated: Vec::new(),
+            outcome: api::DeployOutcome::default(),
         }
     }
 

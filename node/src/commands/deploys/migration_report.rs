@@ -4,9 +4,14 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use api::{DifferenceView, MigratedView, WaitView};
+use vm::migration::{AFTER_HANDLER, AFTER_OVERLAP};
 
 use super::remedies::{accepting, remedies};
 use crate::output;
+
+fn shown_name(worker: &MigratedView) -> &str {
+    worker.present_name.as_deref().unwrap_or(&worker.name)
+}
 
 /// Prints how a migration would affect the running instances.
 pub(in crate::commands) fn dry_run(workers: &[MigratedView], restart: bool) {
@@ -16,7 +21,7 @@ pub(in crate::commands) fn dry_run(workers: &[MigratedView], restart: bool) {
     let rows = workers.iter().flat_map(|worker| {
         worker.waits.iter().map(|wait| {
             vec![
-                worker.name.clone(),
+                shown_name(worker).to_owned(),
                 wait.instances.to_string(),
                 wait.at.clone(),
                 planned_outcome(wait, restart),
@@ -78,7 +83,7 @@ fn differences(worker: &MigratedView) {
         };
         let example = format!(
             "{}/{}",
-            worker.name,
+            shown_name(worker),
             wait.examples.first().map_or("", String::as_str)
         );
         let width = example.chars().count().max("the new code".len());
@@ -111,7 +116,8 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
         };
         output::line(&format!(
             "migrated {} running {instances} of {}",
-            worker.moved, worker.name
+            worker.moved,
+            shown_name(worker)
         ));
         if worker.restarted > 0 {
             output::line(&format!(
@@ -120,11 +126,12 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
             ));
         }
         for wait in &worker.waits {
-            if wait.to.as_deref() == Some(vm::migration::AFTER_HANDLER) {
+            if matches!(wait.to.as_deref(), Some(AFTER_HANDLER | AFTER_OVERLAP)) {
                 output::line(&format!(
                     "  {} will migrate when the handler at {} has finished",
                     wait.instances, wait.at
                 ));
+                output::line(&handler_advice(shown_name(worker), wait));
                 continue;
             }
             output::line(&format!(
@@ -137,6 +144,22 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
         differences(worker);
     }
     advise(workers);
+}
+
+/// Explains how a fix reaches a method that does not finish. If a migration has tried that, `remedy` has its obstacle.
+fn handler_advice(worker: &str, wait: &WaitView) -> String {
+    if let Some(obstacle) = &wait.remedy {
+        return format!("    it cannot move earlier: {obstacle}");
+    }
+    // Without the pause, a method that retries often has its next turn before its replay has ended.
+    let key = wait.examples.first().map_or("KEY", String::as_str);
+    let instance = format!("{worker}/{key}");
+    format!(
+        "    if one needs the new code to finish, run `troupe pause {quoted_instance}`, `troupe migrate {quoted_worker}` \
+         and `troupe resume {quoted_instance}`",
+        quoted_instance = output::shell_word(&instance),
+        quoted_worker = output::shell_word(worker)
+    )
 }
 
 fn planned_outcome(wait: &WaitView, restart: bool) -> String {
@@ -181,7 +204,7 @@ fn advise(workers: &[MigratedView]) {
         .skip(1)
         .map(|word| word.to_string_lossy().into_owned())
         .collect();
-    let fixes = waits.filter_map(|wait| {
+    let fixes = waits.filter(|wait| wait.to.is_none()).filter_map(|wait| {
         Some((
             wait.at.as_str(),
             wait.text.as_str(),

@@ -4,6 +4,8 @@ pub(super) mod check;
 pub(super) mod deploy;
 pub(super) mod jobs;
 pub(super) mod migration_report;
+mod outcome;
+pub(super) mod releases;
 pub(super) mod remedies;
 pub(super) mod rollback;
 pub(super) mod schedules;

@@ -33,11 +33,19 @@ pub(in crate::commands) fn remedies<'a>(
 pub(super) fn accepting(arguments: &[String], worker: &str, risks: &[&str]) -> String {
     let has = |word: &str| arguments.iter().any(|argument| argument == word);
     let mut words = vec!["troupe"];
+    let is_rollback = arguments.first().is_some_and(|it| it == "rollback") && !has("--dry-run");
     match arguments.first().map(String::as_str) {
         // A second rollback would go back another deploy.
-        Some("rollback") if !has("--dry-run") => words.push("migrate"),
+        _ if is_rollback && names_worker(&arguments[1..]) => words.push("migrate"),
+        _ if is_rollback => words.extend(["migrate", worker]),
         Some(command @ ("deploy" | "migrate" | "rollback")) => words.push(command),
-        _ => return format!("troupe migrate {worker} --accept {}", risks.join(",")),
+        _ => {
+            return format!(
+                "troupe migrate {quoted_worker} --accept {}",
+                risks.join(","),
+                quoted_worker = output::shell_word(worker)
+            );
+        }
     }
     let (mut rest, mut risks) = (arguments[1..].iter(), risks.to_vec());
     while let Some(argument) = rest.next() {
@@ -53,6 +61,9 @@ pub(super) fn accepting(arguments: &[String], worker: &str, risks: &[&str]) -> S
         };
         match flag {
             "--dry-run" | "--migrate" => {}
+            "--to" | "--project" | "--idempotency-key" if is_rollback => {
+                value();
+            }
             "--accept" => risks.extend(value().split(',')),
             "--token" => words.extend([flag, if value().is_empty() { "" } else { "TOKEN" }]),
             _ => words.push(argument),
@@ -63,6 +74,19 @@ pub(super) fn accepting(arguments: &[String], worker: &str, risks: &[&str]) -> S
     risks.dedup();
     let words: Vec<String> = words.into_iter().map(output::shell_word).collect();
     format!("{} --accept {}", words.join(" "), risks.join(","))
+}
+
+/// Returns whether the arguments of a rollback have a word that is not the value of an option.
+fn names_worker(arguments: &[String]) -> bool {
+    let mut is_value = false;
+    for word in arguments {
+        if !is_value && !word.starts_with('-') {
+            return true;
+        }
+        let is_option = word.starts_with("--") || word.len() == 2;
+        is_value = !is_value && is_option && !word.contains('=') && word != "--restart";
+    }
+    false
 }
 
 #[cfg(test)]
@@ -79,6 +103,10 @@ mod tests {
                 "migrate Order --token TOKEN --accept order",
             ),
             ("rollback Order --dry-run", "rollback Order --accept order"),
+            (
+                "rollback --to 3 --url u",
+                "migrate Order --url u --accept order",
+            ),
             ("dev a.ts", "migrate Order --accept order"),
         ] {
             let arguments: Vec<String> = typed.split(' ').map(str::to_owned).collect();

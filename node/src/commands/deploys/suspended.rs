@@ -32,11 +32,14 @@ pub(in crate::commands) fn print_hints<'a>(
     for worker in workers.into_iter().collect::<BTreeSet<_>>() {
         for group in groups(client, worker).unwrap_or_default() {
             let runs = output::count(group.instances as usize, "suspended run");
-            let selection = location(&group)
-                .map_or_else(|| "--suspended".to_owned(), |at| format!("--at {at}"));
+            let selection = location(&group).map_or_else(
+                || "--suspended".to_owned(),
+                |at| format!("--at {}", output::shell_word(&at)),
+            );
             eprintln!(
-                "note: {worker} has {runs} ({}); continue with `troupe resume {worker} {selection}`",
-                group.code
+                "note: {worker} has {runs} ({}); continue with `troupe resume {quoted_worker} {selection}`",
+                group.code,
+                quoted_worker = output::shell_word(worker)
             );
         }
     }

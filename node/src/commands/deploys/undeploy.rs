@@ -15,7 +15,11 @@ pub(in crate::commands) fn run(arguments: &UndeployArguments) -> anyhow::Result<
     output::line(&format!(
         "undeployed {} ({}); running instances continue, and messages to the name queue until it is deployed \
          again or they expire",
-        removed.worker.name, removed.file
+        removed.worker.shown_name(),
+        removed.file
     ));
+    for note in &removed.notes {
+        eprintln!("note: {note}");
+    }
     Ok(())
 }

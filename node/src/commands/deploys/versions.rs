@@ -58,6 +58,6 @@ fn show(version: &VersionDetails) {
         }
     }
     for file in version.files.iter().chain(&version.manifest) {
-        output::line(&format!("\n// {}\n{}", file.name, file.source.trim_end()));
+        output::source(&format!("\n// {}\n{}", file.name, file.source.trim_end()));
     }
 }

@@ -55,7 +55,7 @@ fn print(event: &HistoryEvent, form: Output) {
     for note in &event.notes {
         if form == Output::Json {
             let line = json!({ "at_ms": event.at_ms, "step": event.step, "line": note });
-            output::line(&line.to_string());
+            output::exact_line(&line.to_string());
             continue;
         }
         let mut margin = timestamps::iso(event.at_ms);

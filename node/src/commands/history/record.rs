@@ -177,7 +177,10 @@ fn trial_run(test: &Path, project: ProjectArguments) -> Option<FileOutcome> {
 fn print_outcome(test: &Path, outcome: Option<&FileOutcome>) {
     let Some(outcome) = outcome else { return };
     if !outcome.failed() {
-        return output::line(&format!("`troupe test {}` passes", test.display()));
+        return output::line(&format!(
+            "`troupe test {}` passes",
+            output::shell_word(&test.to_string_lossy())
+        ));
     }
     let failures = outcome
         .tests
@@ -185,9 +188,9 @@ fn print_outcome(test: &Path, outcome: Option<&FileOutcome>) {
         .filter_map(|test| test.failure.as_ref());
     let failures = failures.map(|failure| failure.message.clone());
     let why: Vec<String> = outcome.errors.iter().cloned().chain(failures).collect();
-    eprintln!(
+    output::styled_note(&format!(
         "the test fails with the scripts in its directory; import the scripts that were recorded, or review the \
          differences below\n\n{}",
         why.join("\n\n")
-    );
+    ));
 }

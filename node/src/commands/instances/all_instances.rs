@@ -9,7 +9,10 @@ use crate::output;
 
 pub(in crate::commands) fn pause(arguments: &InstanceArguments) -> anyhow::Result<()> {
     post(arguments, "pause", |view| {
-        let queued = format!("held until `troupe resume --all {}`", view.name);
+        let queued = format!(
+            "held until `troupe resume --all {}`",
+            output::shell_word(&view.name)
+        );
         ("paused", queued)
     })
 }
@@ -64,7 +67,8 @@ pub(in crate::commands) fn suggest(
             .take()
             .map_or_else(String::new, |hint| format!("{hint}; "));
         problem.hint = Some(format!(
-            "{earlier}`troupe {command} --all {target}` applies to all its instances"
+            "{earlier}`troupe {command} --all {quoted_target}` applies to all its instances",
+            quoted_target = output::shell_word(target)
         ));
     }
     error

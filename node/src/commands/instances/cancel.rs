@@ -51,17 +51,20 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
         format!("{:<10}{name}", view.status)
     } else {
         format!(
-            "undoing   {name} ends when its saga steps are undone; `troupe history {name}` shows the progress"
+            "undoing   {name} ends when its saga steps are undone; `troupe history {quoted_name}` shows the progress",
+            quoted_name = output::shell_word(&name)
         )
     });
     if view.edition >= Some(3) && view.calls.iter().any(|call| call.attempts > 0) {
         output::line(&format!(
-            "note      a failing call is still retried; if it has had no effect, end it with `troupe calls fail {name}`"
+            "note      a failing call is still retried; if it has had no effect, end it with `troupe calls fail {quoted_name}`",
+            quoted_name = output::shell_word(&name)
         ));
     }
     if view.is_class && !keeps_fields(view.edition) {
         output::line(&format!(
-            "warning   {DISCARDS_FIELDS}; to keep them, run `troupe restart {name}` before its next message"
+            "warning   {DISCARDS_FIELDS}; to keep them, run `troupe restart {quoted_name}` before its next message",
+            quoted_name = output::shell_word(&name)
         ));
     }
     super::get::unresolved(&view.unresolved);

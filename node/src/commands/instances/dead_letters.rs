@@ -92,6 +92,7 @@ fn retry_or_discard(
     let client = Client::new(&arguments.client);
     let Some(letter) = &arguments.letter else {
         let filter = filter(&arguments.which)?;
+        filter.require_conditions().map_err(anyhow::Error::msg)?;
         let path = format!("/dead-letters/{verb}");
         let settled: DeadLettersResult = client.post(&path, &filter, None)?;
         if arguments.client.output == Output::Json {

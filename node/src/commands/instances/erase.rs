@@ -17,7 +17,7 @@ pub(in crate::commands) fn run(arguments: &EraseArguments) -> anyhow::Result<()>
         {
             problem.hint = Some(format!(
                 "pass --force to kill it; `troupe cancel {}` first undoes its open sagas",
-                target.instance
+                output::shell_word(&target.instance)
             ));
         }
         error

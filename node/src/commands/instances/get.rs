@@ -19,7 +19,11 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     if client.output == Output::Json {
         return output::json(&view);
     }
-    output::line(&format!("instance  {}/{}", view.name, view.key));
+    let name = view.present_name.as_ref().unwrap_or(&view.name);
+    output::line(&format!("instance  {name}/{}", view.key));
+    if view.present_name.is_some() {
+        output::line(&format!("stored as {}/{}", view.name, view.key));
+    }
     output::line(&format!("status    {}", view.status));
     print_wait(&view);
     crate::commands::services::calls::listing::print(&view.calls);
@@ -40,6 +44,10 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         }
     }
     print_values(&view);
+    if view.deadlock.is_some() {
+        let hint = super::unblock::hint(client, &view.name, &view.key);
+        output::line(&format!("hint      {hint}"));
+    }
     Ok(())
 }
 
@@ -80,7 +88,12 @@ fn print_values(view: &InstanceView) {
         output::line(&format!("labels    {}", labels.join("  ")));
     }
     if let Some(error) = &view.labels_error {
-        output::line(&format!("labels    none: {error}"));
+        let extent = if view.labels.is_empty() {
+            "none"
+        } else {
+            "incomplete"
+        };
+        output::line(&format!("labels    {extent}: {error}"));
     }
     if let Some(computed) = &view.computed {
         output::line(&format!("value     {}", super::watch::describe(computed)));
@@ -110,14 +123,22 @@ pub(super) fn resume_hint(view: &InstanceView) -> String {
         _ => "deploy a fix or remove the cause",
     };
     format!(
-        "{remedy}, then run `troupe resume {}/{}`",
-        view.name, view.key
+        "{remedy}, then run `troupe resume {}`",
+        output::shell_word(&format!("{}/{}", view.name, view.key))
     )
 }
 
 fn print_wait(view: &InstanceView) {
     if let Some(deadlock) = &view.deadlock {
         output::line(&format!("deadlock  {deadlock}"));
+    }
+    match view.status.as_str() {
+        "suspended" => return print_suspension(view),
+        "paused" => output::line("waits for an operator"),
+        "waiting" if view.is_class && view.stacks.is_empty() && view.waits_for.is_empty() => {
+            output::line("waits for a message");
+        }
+        _ => {}
     }
     if view.size.is_some() {
         return print_stacks(view);
@@ -134,6 +155,21 @@ fn print_wait(view: &InstanceView) {
     }
     if let Some(until_ms) = view.waits_until_ms {
         output::line(&format!("until     {}", timestamps::iso(until_ms)));
+    }
+}
+
+/// A turn that suspends a run is rolled back, so its other stacks may show the wait that began that turn.
+fn print_suspension(view: &InstanceView) {
+    let stacks = view
+        .stacks
+        .iter()
+        .filter(|stack| stack.waits_for == "an operator");
+    let lines = Vec::from_iter(stacks.flat_map(stack_lines));
+    if lines.is_empty() {
+        output::line("waits for an operator");
+    }
+    for (name, text) in lines {
+        output::line(&format!("{name:<9} {text}"));
     }
 }
 

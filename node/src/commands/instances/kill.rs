@@ -48,8 +48,12 @@ pub(in crate::commands) fn children(left: &TerminationView) -> Vec<String> {
     let cancelled = cancelled
         .map(|child| format!("{child} was cancelled because the run was waiting for its result"));
     let running = left.running.iter();
-    let running =
-        running.map(|child| format!("{child} keeps running; stop it with `troupe cancel {child}`"));
+    let running = running.map(|child| {
+        format!(
+            "{child} keeps running; stop it with `troupe cancel {quoted_child}`",
+            quoted_child = output::shell_word(child)
+        )
+    });
     let mut notes: Vec<String> = cancelled.chain(running).collect();
     if left.earlier > 0 {
         notes.push(format!(

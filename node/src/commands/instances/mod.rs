@@ -16,5 +16,6 @@ pub(super) mod result;
 pub(super) mod send;
 mod stalled;
 pub(super) mod start;
+pub(super) mod unblock;
 pub(super) mod waiting;
 pub(super) mod watch;

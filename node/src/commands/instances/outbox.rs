@@ -86,7 +86,7 @@ fn follow(
 
 fn print(message: &OutboxMessage, form: Output) -> anyhow::Result<()> {
     match form {
-        Output::Json => output::line(&serde_json::to_string(message)?),
+        Output::Json => output::exact_line(&serde_json::to_string(message)?),
         Output::Table => output::line(&format!(
             "{}  {}",
             timestamps::iso(message.at_ms),

@@ -19,8 +19,9 @@ pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<
     } else {
         let (name, key) = (&view.name, &view.key);
         output::line(&format!(
-            "paused    {name}/{key}: {} messages queued; resume with `troupe resume {name}/{key}`",
-            view.mailbox
+            "paused    {name}/{key}: {} messages queued; resume with `troupe resume {}`",
+            view.mailbox,
+            output::shell_word(&format!("{name}/{key}"))
         ));
     }
     Ok(())

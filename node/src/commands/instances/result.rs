@@ -23,7 +23,8 @@ pub(in crate::commands) fn run(arguments: &ResultArguments) -> anyhow::Result<()
         (status, _) if has_ended(&view) => bail!("{name} was {status} and has no result"),
         (status, _) => bail!(
             "{name} has not ended (status: {status})\nhint: pass `--wait` to wait for it, or see its state with \
-             `troupe get {name}`"
+             `troupe get {quoted_name}`",
+            quoted_name = output::shell_word(&name)
         ),
     }
     match (&view.result, arguments.instance.client.output) {

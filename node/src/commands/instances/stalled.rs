@@ -43,8 +43,9 @@ fn note(view: &InstanceView) -> Option<String> {
             super::get::resume_hint(view)
         )),
         ("paused", _) => Some(format!(
-            "note: waiting for {name}, which is paused\nhint: run `troupe resume {name}`, or `troupe resume --all {}` for the whole worker",
-            view.name
+            "note: waiting for {name}, which is paused\nhint: run `troupe resume {}`, or `troupe resume --all {}` for the whole worker",
+            crate::output::shell_word(&name),
+            crate::output::shell_word(&view.name)
         )),
         _ => None,
     }

@@ -88,7 +88,11 @@ fn suggest_key(mut error: anyhow::Error, name: &str) -> anyhow::Error {
         && let Some(problem) = error.downcast_mut::<Problem>()
         && problem.code == "E-bad-address"
     {
-        problem.hint = Some(format!("run `troupe start {name} --key {key}`"));
+        problem.hint = Some(format!(
+            "run `troupe start {quoted_name} --key {quoted_key}`",
+            quoted_name = crate::output::shell_word(name),
+            quoted_key = crate::output::shell_word(key)
+        ));
     }
     error
 }

@@ -61,7 +61,7 @@ struct Timestamp {
 
 fn print(data: &str, form: Output) -> anyhow::Result<()> {
     match form {
-        Output::Json => output::line(data),
+        Output::Json => output::exact_line(data),
         Output::Table => {
             let (timestamp, view): (Timestamp, ReactiveView) =
                 (serde_json::from_str(data)?, serde_json::from_str(data)?);

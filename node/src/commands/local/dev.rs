@@ -8,6 +8,7 @@ mod process;
 mod script_watcher;
 mod secrets;
 mod supervisor;
+mod workspace;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use api::MigratedView;
 use server::composition::Node;
 use server::config::Config;
-use server::deployment::{Deployed, MigrationOptions, Scripts};
+use server::deployment::{Deployed, Scripts};
 use server::gateway::GatewayError;
 use server::schedules;
 use server::telemetry::{self, LogFormat};
@@ -222,42 +223,42 @@ fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> Proje
 
 async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_services: bool) {
     let namespace = Namespace::default();
-    match node.components.deployment.deploy(&namespace, scripts).await {
+    let deployment = &node.components.deployment;
+    match deployment.deploy(&namespace, scripts, is_redeploy).await {
         Ok(deployed) => {
             for worker in deployed.obsolete.iter().filter(|worker| worker.pruned) {
                 output::line(&crate::commands::deploys::deploy::obsolete(worker, false));
             }
+            deployed.notes.iter().for_each(|note| output::line(note));
+            let migrated: Vec<MigratedView> =
+                deployed.migrations.into_iter().map(Into::into).collect();
+            let warnings = deployed.warnings;
             let deployed = deployed.programs;
-            let migrated = if is_redeploy {
-                migrate(node, &namespace, &deployed).await
-            } else {
-                Vec::new()
-            };
-            for each in &deployed {
-                for lint in &each.lints {
-                    eprintln!("{}\n", lint.render(&each.sources, output::colours()));
-                }
-            }
+            deployed.iter().for_each(print_lints);
             let workers = deployed.iter().flat_map(|each| each.program.workers());
-            let mut names: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
+            let mut names: Vec<&str> = workers.map(vm::WorkerDefinition::present_name).collect();
             // A program also contains the workers that it imports.
             let mut seen = std::collections::BTreeSet::new();
             names.retain(|name| seen.insert(*name));
             let served = node.components.gateway.names(&namespace);
-            let served: Vec<&str> = served.iter().map(|(name, _)| name.as_str()).collect();
+            let system = node.components.gateway.system();
+            let served = Vec::from_iter(
+                served
+                    .iter()
+                    .map(|it| system.present_name(&namespace, &it.0)),
+            );
             if let Some(left) = left(&served, &names) {
                 output::line(&left);
             }
             output::line(&format!("deployed {}", names.join(", ")));
             crate::commands::deploys::migration_report::show(&migrated);
-            if !migrated.is_empty() {
-                warn_of_missing_decisions(node, &namespace, &deployed).await;
+            for warning in warnings {
+                eprintln!("warning: {warning}");
             }
             let calendar = schedules::Calendar::of(&node.components.gateway);
             for line in calendar.next_runs(deployed.iter().map(|each| &each.program)) {
                 output::line(&line);
             }
-            let system = node.components.gateway.system();
             for (_, name) in system
                 .webhooks
                 .keys()
@@ -285,17 +286,10 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
     announce(node, None);
 }
 
-/// Prints what the source must say so that all actors can follow. Unlike `troupe deploy`, this refuses nothing.
-async fn warn_of_missing_decisions(node: &Node, namespace: &Namespace, deployed: &[Deployed]) {
-    let check = node
-        .components
-        .deployment
-        .check_followers(namespace, deployed, false);
-    if let Err(GatewayError::Refused(refusal)) = check.await
-        && refusal.code == cluster::codes::UNDECIDED
-        && let Some((_, decisions)) = refusal.message.split_once('\n')
-    {
-        eprintln!("warning: `troupe deploy` would refuse this change:\n{decisions}");
+fn print_lints(deployed: &server::deployment::Deployed) {
+    for lint in &deployed.lints {
+        let rendered = lint.render(&deployed.sources, output::colours());
+        output::styled_note(&format!("{rendered}\n"));
     }
 }
 
@@ -314,8 +308,9 @@ fn left(served: &[&str], deployed: &[&str]) -> Option<String> {
     let left: Vec<&str> = served.iter().copied().filter(is_left).collect();
     let first = left.first()?;
     Some(format!(
-        "still deployed from an earlier version: {}; remove with `troupe undeploy {first}`",
-        left.join(", ")
+        "still deployed from an earlier version: {}; remove with `troupe undeploy {quoted_first}`",
+        left.join(", "),
+        quoted_first = output::shell_word(first)
     ))
 }
 
@@ -325,21 +320,4 @@ async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> 
     let mut services = node.components.gateway.listening(namespace, named).await;
     services.retain(|service| service.served == Some(false));
     services.into_iter().map(|service| service.name).collect()
-}
-
-/// Migrates running instances to the programs that were just deployed.
-async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<MigratedView> {
-    let options = MigrationOptions::default();
-    let migrated = node
-        .components
-        .deployment
-        .migrate(namespace, deployed, &options, false)
-        .await;
-    match migrated {
-        Ok(migrated) => migrated.into_iter().map(Into::into).collect(),
-        Err(error) => {
-            output::error(&anyhow::Error::new(error.problem()));
-            Vec::new()
-        }
-    }
 }

@@ -92,7 +92,8 @@ async fn report(gateway: &Gateway, turn: &TurnEvent) {
     }
     if matches!(turn.outcome, TurnOutcome::Suspended(_)) {
         output::line(&format!(
-            "{name}: suspended; fix the script or remove the cause, then run `troupe resume {name}`"
+            "{name}: suspended; fix the script or remove the cause, then run `troupe resume {quoted_name}`",
+            quoted_name = output::shell_word(&name.to_string())
         ));
     }
     if matches!(turn.outcome, TurnOutcome::Trapped(_)) && event.input == "message" {

@@ -124,7 +124,7 @@ fn manifest(name: &str, typescript: bool) -> String {
     };
     let (name, edition) = (serde_json::json!(name), vm::Edition::LATEST.number());
     format!(
-        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"retries\": \"requests\",\n  \"entries\": [\"{entry}\"]\n}}\n"
+        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"retries\": \"requests\",\n  \"renames\": \"explicit\",\n  \"entries\": [\"{entry}\"]\n}}\n"
     )
 }
 

@@ -111,22 +111,23 @@ fn print_event(event: &Event, compiled: &compiler::Compiled) {
         } => {
             let resumption = restarts_at_ms.map(|at| format!("; resumes at {at} ms"));
             let shown = rendered(error, compiled);
-            eprintln!(
+            output::styled_note(&format!(
                 "{worker} failed at {at_ms} ms{}\n{shown}\n",
                 resumption.unwrap_or_default()
-            );
+            ));
         }
         Event::Suspended {
             worker,
             error,
             at_ms,
         } => {
-            eprintln!(
+            output::styled_note(&format!(
                 "{worker} was suspended at {at_ms} ms\n{}",
                 rendered(error, compiled)
-            );
+            ));
             eprintln!(
-                "note: no undo ran; in a cluster, deploy a fix and run `troupe resume {worker}`\n"
+                "note: no undo ran; in a cluster, deploy a fix and run `troupe resume {quoted_worker}`\n",
+                quoted_worker = output::shell_word(&worker.to_string())
             );
         }
         Event::Late { to, message, at_ms } => {

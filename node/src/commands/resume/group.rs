@@ -41,7 +41,8 @@ pub(super) fn preview(
     }
     ensure!(
         !previews.is_empty(),
-        "no selected run of {name} waits for a decision\nhint: `troupe problems {name}` shows why runs are suspended"
+        "no selected run of {name} waits for a decision\nhint: `troupe problems {quoted_name}` shows why runs are suspended",
+        quoted_name = shell_word(name)
     );
     match form {
         Output::Json => output::json(&serde_json::json!({ "previews": previews }))?,
@@ -101,10 +102,11 @@ impl Preview {
             ));
         }
         output::line(&format!(
-            "Nothing has been decided. Check with the receiver, and then decide for {}:\n  troupe resume {name} {} --confirm {}",
+            "Nothing has been decided. Check with the receiver, and then decide for {}:\n  troupe resume {quoted_name} {} --confirm {}",
             count(waiting - skipped, "request"),
             self.flags(),
-            self.batch.job.id
+            self.batch.job.id,
+            quoted_name = shell_word(name)
         ));
     }
 

@@ -46,7 +46,10 @@ class Decision(TypedDict, total=False):
 class Filter(TypedDict, total=False):
     """The conditions of `list`."""
 
-    status: Literal["waiting", "paused", "suspended", "backing-off", "completed", "failed", "killed", "cancelled"]
+    status: (
+        Literal["waiting", "paused", "suspended", "backing-off", "completed", "failed", "killed", "cancelled"]
+        | Literal["idle", "sleeping", "calling", "queued", "retrying", "deadlocked"]
+    )
     where: Mapping[str, str]
     """Required labels."""
     key_prefix: str

@@ -1,11 +1,13 @@
 """Runs a handler's writes to PostgreSQL or SQLite once, by storing its key and result in the same transaction.
 
-sdk/typescript/src/host/transaction.ts uses the same table and statements for PostgreSQL.
+sdk/typescript/src/host/transaction.ts uses the same table and statements for PostgreSQL, and explains their form.
 """
 
 import importlib
 import inspect
 import json
+import logging
+import secrets
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
@@ -16,14 +18,17 @@ from contextlib import (
     contextmanager,
     nullcontext,
 )
-from typing import Any
+from typing import Any, Literal, TypeAlias, get_args
 
 from troupe._context import context
 from troupe._encoding import encode
 from troupe._errors import FinalError, InvalidValue
 from troupe._values import Duration, decode, milliseconds
 
-# One in a hundred transactions deletes ten times the rows that they have added.
+logger = logging.getLogger("troupe.host")
+
+IsolationLevel: TypeAlias = Literal["read committed", "repeatable read", "serializable"]
+
 _PREPARE = """DO $$ BEGIN
   PERFORM set_config('troupe.in_transaction', 'on', true);
   IF to_regclass('troupe.transactions') IS NULL THEN
@@ -35,64 +40,110 @@ _PREPARE = """DO $$ BEGIN
     EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_table THEN
       NULL; -- The previous holder of the lock has created them.
     END;
-  ELSIF random() < 0.01 THEN
-    DELETE FROM troupe.transactions WHERE key IN
-      (SELECT key FROM troupe.transactions WHERE expires_at < now() LIMIT 1000 FOR UPDATE SKIP LOCKED);
   END IF;
 END $$"""
 _IN_TRANSACTION = "current_setting('troupe.in_transaction', true) = 'on'"
+# One in a hundred transactions deletes ten times the rows that they have added.
+_PRUNE_ONE_IN = 100
+_PRUNE = (
+    "SET TRANSACTION ISOLATION LEVEL read committed",
+    """DELETE FROM troupe.transactions WHERE (expires_at < now()) IS TRUE AND ctid = ANY (ARRAY(
+      SELECT ctid FROM troupe.transactions WHERE expires_at < now()
+      ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED))""",
+)
 _AUTOCOMMIT = "the database connection is not in a transaction; turn AUTOCOMMIT off"
 _ENDED_EARLY = "the function of the transaction committed or rolled back by itself, so its writes may be incomplete"
 
 
-def transaction(database: Any, work: Callable[[Any], object], *, name: str = "", retention: Duration = "7d") -> Any:
+def transaction(
+    database: Any,
+    work: Callable[[Any], object],
+    *,
+    name: str = "",
+    retention: Duration = "7d",
+    isolation_level: IsolationLevel | None = None,
+) -> Any:
     """Runs `work` in a transaction, unless an earlier delivery of the running handler's request has committed it.
 
     Returns the result as JSON in both cases. `database` is a `ConnectionPool` of psycopg, or an `Engine` or a
     `sessionmaker` of SQLAlchemy. `name` distinguishes several transactions of one handler. The result is kept for
-    `retention`, which must exceed the `keyLifetime` of the step.
+    `retention`, which must exceed the `keyLifetime` of the step. `isolation_level` defaults to that of the connection.
     """
     if inspect.iscoroutinefunction(work):
         raise TypeError("an `async def` function needs `await troupe.async_transaction(…)`")
-    with _Record(name, retention) as record, _begin(database) as handle:
-        if not _is_pool(database) and _is_sqlite(handle):
-            row = _claim_in_sqlite(handle, record)
-            return _save_in_sqlite(handle, record, work(handle)) if row is None else record.stored(row)
-
-        def execute(text: str) -> Any:
-            return handle.execute(_statement(database, text))
-
-        execute(_PREPARE)
-        if execute(record.claim).fetchone() is None:
-            return record.stored(execute(record.read).fetchone())
-        return record.saved(execute(record.save(work(handle))).fetchone())
+    with _Record(name, retention, isolation_level) as record:
+        with _begin(database) as handle:
+            result = _once(database, handle, record, work)
+        if record.confirmation is None:
+            return result
+        with _begin(database) as handle:
+            _require_commit(_first_row(database, handle, record.confirmation))
+    if secrets.randbelow(_PRUNE_ONE_IN) == 0:
+        with _pruning(), _begin(database) as handle:
+            for text in _PRUNE:
+                handle.execute(_statement(database, text))
+    return result
 
 
 async def async_transaction(
-    database: Any, work: Callable[[Any], Awaitable[object]], *, name: str = "", retention: Duration = "7d"
+    database: Any,
+    work: Callable[[Any], Awaitable[object]],
+    *,
+    name: str = "",
+    retention: Duration = "7d",
+    isolation_level: IsolationLevel | None = None,
 ) -> Any:
     """Like `transaction`, for an `AsyncConnectionPool`, an `AsyncEngine` or an `async_sessionmaker`."""
-    with _Record(name, retention) as record:
+    with _Record(name, retention, isolation_level) as record:
         async with _begin_async(database) as handle:
-            if not _is_pool(database) and await handle.run_sync(_is_sqlite):
-                if (row := await handle.run_sync(_claim_in_sqlite, record)) is not None:
-                    return record.stored(row)
-                return await handle.run_sync(_save_in_sqlite, record, await work(handle))
+            result = await _once_async(database, handle, record, work)
+        if record.confirmation is None:
+            return result
+        async with _begin_async(database) as handle:
+            _require_commit(await _first_row_async(database, handle, record.confirmation))
+    if secrets.randbelow(_PRUNE_ONE_IN) == 0:
+        with _pruning():
+            async with _begin_async(database) as handle:
+                for text in _PRUNE:
+                    await handle.execute(_statement(database, text))
+    return result
 
-            async def first_row(text: str) -> Any:
-                row = (await handle.execute(_statement(database, text))).fetchone()
-                return await row if inspect.isawaitable(row) else row
 
-            await handle.execute(_statement(database, _PREPARE))
-            if await first_row(record.claim) is None:
-                return record.stored(await first_row(record.read))
-            return record.saved(await first_row(record.save(await work(handle))))
+def _once(database: Any, handle: Any, record: "_Record", work: Callable[[Any], object]) -> Any:
+    if not _is_pool(database) and _is_sqlite(handle):
+        row = _claim_in_sqlite(handle, record)
+        return _save_in_sqlite(handle, record, work(handle)) if row is None else _stored(row)
+    for text in record.prepare:
+        handle.execute(_statement(database, text))
+    for claim in record.claims:
+        if _first_row(database, handle, claim) is not None:
+            return record.saved(_first_row(database, handle, record.save(work(handle))))
+        if (row := _first_row(database, handle, record.read)) is not None:
+            return _stored(row)
+    raise RuntimeError(_AUTOCOMMIT)
+
+
+async def _once_async(database: Any, handle: Any, record: "_Record", work: Callable[[Any], Awaitable[object]]) -> Any:
+    if not _is_pool(database) and await handle.run_sync(_is_sqlite):
+        if (row := await handle.run_sync(_claim_in_sqlite, record)) is not None:
+            return _stored(row)
+        return await handle.run_sync(_save_in_sqlite, record, await work(handle))
+    for text in record.prepare:
+        await handle.execute(_statement(database, text))
+    for claim in record.claims:
+        if await _first_row_async(database, handle, claim) is not None:
+            return record.saved(await _first_row_async(database, handle, record.save(await work(handle))))
+        if (row := await _first_row_async(database, handle, record.read)) is not None:
+            return _stored(row)
+    raise RuntimeError(_AUTOCOMMIT)
 
 
 class _Record:
     """The statements for one row of the table. Entering it takes its name, which a failure gives back."""
 
-    def __init__(self, name: str, retention: Duration) -> None:
+    def __init__(self, name: str, retention: Duration, isolation_level: IsolationLevel | None) -> None:
+        if isolation_level not in (None, *get_args(IsolationLevel)):
+            raise ValueError(f"`isolation_level` must be one of: {', '.join(get_args(IsolationLevel))}")
         request = context()
         self._name, self._result = name, b""
         self._used_names: set[str] = vars(request).setdefault("_transaction_names", set())
@@ -100,12 +151,18 @@ class _Record:
         key = [getattr(request, "_service_name", ""), request.key, name]
         self.key = json.dumps(key, ensure_ascii=False, separators=(",", ":"))
         self.retention_ms = milliseconds(retention)
+        if self.retention_ms <= 0:
+            raise ValueError("`retention` must be positive")
         self._key = _literal(self.key.encode())
-        # This waits for a concurrent delivery to commit or roll back.
-        self.claim = f"""INSERT INTO troupe.transactions (key, expires_at)
-            SELECT {self._key}, now() + {self.retention_ms} * interval '1 millisecond' WHERE {_IN_TRANSACTION}
-            ON CONFLICT DO NOTHING RETURNING result"""
-        self.read = f"SELECT result FROM troupe.transactions WHERE key = {self._key}"
+        isolation = [f"SET TRANSACTION ISOLATION LEVEL {isolation_level}"] if isolation_level else []
+        self.prepare = [*isolation, _PREPARE]
+        renew = "DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE transactions.expires_at < now()"
+        # Both wait for a concurrent delivery to commit or roll back.
+        self.claims = [self._upsert("NULL", "DO NOTHING"), self._upsert("NULL", renew)]
+        self.read = f"""SELECT result FROM troupe.transactions
+            WHERE key = (SELECT {self._key} COLLATE "default") AND (expires_at < now()) IS FALSE"""
+        # The query for the status of the transaction, once that has saved a result in PostgreSQL.
+        self.confirmation: str | None = None
 
     def __enter__(self) -> "_Record":
         if self._name in self._used_names:
@@ -117,23 +174,55 @@ class _Record:
         if failure is not None:
             self._used_names.discard(self._name)
 
-    def stored(self, row: Any) -> Any:
-        if row is None:
-            raise RuntimeError(_AUTOCOMMIT)
-        result = row["result"] if isinstance(row, Mapping) else row[0]
-        if result is None:
-            raise FinalError(_ENDED_EARLY, status=422)
-        return decode(result.encode())
+    def _upsert(self, result: str, action: str) -> str:
+        return f"""INSERT INTO troupe.transactions (key, result, expires_at)
+            SELECT {self._key}, {result}, now() + {self.retention_ms} * interval '1 millisecond' WHERE {_IN_TRANSACTION}
+            ON CONFLICT (key) {action} RETURNING CAST(txid_current() AS text)"""
 
     def save(self, result: object) -> str:
         self._result = _serialized(result)
-        return f"""UPDATE troupe.transactions SET result = {_literal(self._result)}
-            WHERE key = {self._key} AND {_IN_TRANSACTION} RETURNING key"""
+        return self._upsert(_literal(self._result), "DO UPDATE SET result = excluded.result")
 
     def saved(self, row: Any) -> Any:
         if row is None:
             raise FinalError(_ENDED_EARLY, status=422)
+        self.confirmation = f"SELECT txid_status({_first_column(row)})"
         return decode(self._result)
+
+
+def _stored(row: Any) -> Any:
+    if (result := _first_column(row)) is None:
+        raise FinalError(_ENDED_EARLY, status=422)
+    return decode(result.encode())
+
+
+def _require_commit(row: Any) -> None:
+    """The COMMIT of an aborted transaction rolls back without an error."""
+    if (status := _first_column(row)) != "committed":
+        advice = "await every statement in its function, and do not run it inside another transaction"
+        raise RuntimeError(f"the transaction is {status} instead of committed; {advice}")
+
+
+@contextmanager
+def _pruning() -> Iterator[None]:
+    """The handler's writes are committed, so a failure to delete other results must not fail its request."""
+    try:
+        yield
+    except Exception as error:
+        logger.warning("`transaction` cannot delete expired results: %s", error)
+
+
+def _first_row(database: Any, handle: Any, text: str) -> Any:
+    return handle.execute(_statement(database, text)).fetchone()
+
+
+async def _first_row_async(database: Any, handle: Any, text: str) -> Any:
+    row = (await handle.execute(_statement(database, text))).fetchone()
+    return await row if inspect.isawaitable(row) else row
+
+
+def _first_column(row: Any) -> Any:
+    return next(iter(row.values())) if isinstance(row, Mapping) else row[0]
 
 
 def _serialized(result: object) -> bytes:
@@ -168,6 +257,7 @@ def _claim_in_sqlite(handle: Any, record: _Record) -> Any:
     # The first write takes the database's lock, so it waits for a concurrent delivery to commit or roll back.
     expired = "SELECT key FROM troupe_transactions WHERE expires_at_ms < ? LIMIT 10"
     execute(f"DELETE FROM troupe_transactions WHERE key IN ({expired})", (now_ms,))
+    execute("DELETE FROM troupe_transactions WHERE key = ? AND expires_at_ms < ?", (record.key, now_ms))
     if not connection.connection.driver_connection.in_transaction:
         raise RuntimeError(_AUTOCOMMIT)
     row = execute("SELECT result FROM troupe_transactions WHERE key = ?", (record.key,)).first()
@@ -203,7 +293,8 @@ def _is_pool(database: Any) -> bool:
         return True
     # Concurrent handlers would mix their statements on a single connection or session, which have `execute`.
     if not hasattr(database, "begin") or hasattr(database, "execute"):
-        raise TypeError("expected a connection pool of psycopg, or an engine or a sessionmaker of SQLAlchemy")
+        expected = "a connection pool of psycopg, or an engine or a sessionmaker of SQLAlchemy"
+        raise TypeError(f"expected {expected}, not {type(database).__module__}.{type(database).__name__}")
     return False
 
 

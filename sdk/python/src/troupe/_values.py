@@ -5,6 +5,7 @@ import json
 import math
 import re
 from datetime import timedelta
+from fractions import Fraction
 from typing import Any, TypeAlias
 
 import pydantic_core
@@ -19,9 +20,21 @@ Input = TypeVar("Input", default=Any)
 Result = TypeVar("Result", default=Any)
 ResultType: TypeAlias = type[T] | TypeAdapter[T] | None
 Duration: TypeAlias = float | timedelta | str
-"""Seconds, a `timedelta`, or a string such as `"90m"` or `"2d"`."""
+"""Seconds, a `timedelta`, or a string such as `"90m"`, `"1h30m"` or `"2 days"`."""
 
-_UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000}
+_UNITS_MS = {
+    "w|wks?|weeks?": Fraction(604_800_000),
+    "d|days?": Fraction(86_400_000),
+    "h|hrs?|hours?": Fraction(3_600_000),
+    "m|mins?|minutes?": Fraction(60_000),
+    "s|secs?|seconds?": Fraction(1000),
+    "ms|msecs?|millis?|milliseconds?": Fraction(1),
+    "us|usecs?|micros?|microseconds?": Fraction(1, 1000),
+    "ns|nsecs?|nanos?|nanoseconds?": Fraction(1, 1_000_000),
+}
+# A comma before exactly three digits may separate thousands.
+_NUMBER = r"\d+(?:\.\d*|,\d{1,2}|,\d{4,})?|\.\d+"
+_DURATION = r"\+?" + "".join(rf"(?:({_NUMBER}) ?(?:{names})(?:(?:,? )?(?=\d)|\Z))?" for names in _UNITS_MS)
 
 
 def decode(data: bytes) -> Any:
@@ -77,10 +90,19 @@ def convert(value: Any, adapter: TypeAdapter[Any] | None, name: str) -> Any:
 def milliseconds(duration: Duration) -> int:
     """Converts a duration. Raises `ValueError` if it is negative or malformed."""
     if isinstance(duration, str):
-        match = re.fullmatch(r"(\d+(?:\.\d+)?)(ms|[smhdw])", duration)
-        total = float(match[1]) * _UNITS_MS[match[2]] if match else math.nan
+        total = _parse_duration(duration)
     else:
         total = (duration.total_seconds() if isinstance(duration, timedelta) else duration) * 1000
     if not 0 <= total <= INTEGER_MAX:
         raise ValueError(f'invalid duration {duration!r}; expected seconds, a timedelta or a string such as "90m"')
     return round(total)
+
+
+def _parse_duration(text: str) -> float:
+    """Returns whole milliseconds, rounded as a node rounds them, or NaN."""
+    match = re.fullmatch(_DURATION, text)
+    if not match or not any(match.groups()):
+        return math.nan
+    parts = zip(match.groups("0"), _UNITS_MS.values(), strict=True)
+    total = sum(Fraction(number.replace(",", ".")) * size for number, size in parts)
+    return math.ceil(total) if re.fullmatch(r"[\d.]+(ms|[smhdw])", text) else math.floor(total)

@@ -94,6 +94,7 @@ class InstanceSummary(TypedDict):
     labels: NotRequired[dict[str, str]]
     error: NotRequired[ErrorView | None]
     waits_at: NotRequired[LineView | None]
+    wait_state: NotRequired[str | None]
 
 
 class InstancePage(TypedDict):

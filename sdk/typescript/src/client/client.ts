@@ -15,7 +15,8 @@ export type InstanceSummary = Wire["InstanceSummary"];
 export interface ListOptions<Name extends string = string> extends ReadOptions {
   /** Default: all workers. */
   worker?: Name;
-  status?: "waiting" | "paused" | "suspended" | "backing-off" | "completed" | "failed" | "killed" | "cancelled";
+  status?: "waiting" | "paused" | "suspended" | "backing-off" | "completed" | "failed" | "killed" | "cancelled"
+    | "idle" | "sleeping" | "calling" | "queued" | "retrying" | "deadlocked";
   /** The required values of labels. */
   labels?: Record<string, string | number | boolean>;
   keyPrefix?: string;

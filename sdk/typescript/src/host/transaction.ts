@@ -6,19 +6,17 @@ import { FinalError, TroupeError, messageOf } from "../errors.js";
 import { encode } from "../json.js";
 import type { Json } from "../types.js";
 import { type Context, MAX_BYTES, SERVICE, context } from "./context.js";
+import { type Driver, type PoolClient, type Query, unsupported, withDriver } from "./drivers.js";
+
+const ISOLATION_LEVELS = ["read committed", "repeatable read", "serializable"] as const;
 
 export interface TransactionOptions {
   /** Distinguishes several transactions of one handler. */
   name?: string;
   /** How long the result is kept. Default: 7 days. It must exceed the `keyLifetime` of the step. */
   retentionMs?: number;
-}
-
-interface PoolClient {
-  query(text: string): Promise<unknown>;
-  on(event: "error", listener: () => void): unknown;
-  off(event: "error", listener: () => void): unknown;
-  release(destroy?: boolean): void;
+  /** Default: that of the connection. After a serialization failure, the request is retried. */
+  isolationLevel?: (typeof ISOLATION_LEVELS)[number];
 }
 
 /** A `Pool` of `pg`. TypeScript infers from the last overload, which is the one with a callback. */
@@ -28,9 +26,17 @@ interface Pool<Client> {
   connect(callback: never): void;
 }
 
-/** A database of Drizzle or PGlite. */
+/** A database of Drizzle, Knex or PGlite. */
 interface Database<Handle> {
   transaction(work: (handle: Handle) => Promise<any>): Promise<unknown>;
+}
+
+interface Kysely<Handle> {
+  transaction(): { execute(work: (handle: Handle) => Promise<any>): Promise<unknown> };
+}
+
+interface PostgresJs<Handle> {
+  begin(mode: string, work: (handle: Handle) => any): Promise<unknown>;
 }
 
 /** The method that pg and PGlite have in common. */
@@ -41,12 +47,22 @@ export interface Sql {
 /** A `Pool` of pg or a `PGlite`, for code that runs on both. */
 export type SqlDatabase = Sql & (Pool<PoolClient> | Database<Sql>);
 
-type Row = { result?: string | null };
-type Query = (text: string) => Promise<Row[]>;
+/** The statements for one row of the table. */
+interface Statements {
+  prepare: string[];
+  claims: string[];
+  read: string;
+  save(result: string): string;
+}
+
+interface Outcome {
+  result: string;
+  /** The transaction that has saved the result. Absent if an earlier delivery did. */
+  transactionId?: string;
+}
 
 const RETENTION_MS = 7 * 86_400_000;
 
-// One in a hundred transactions deletes ten times the rows that they have added.
 const PREPARE = `DO $$ BEGIN
   PERFORM set_config('troupe.in_transaction', 'on', true);
   IF to_regclass('troupe.transactions') IS NULL THEN
@@ -58,15 +74,20 @@ const PREPARE = `DO $$ BEGIN
     EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_table THEN
       NULL; -- The previous holder of the lock has created them.
     END;
-  ELSIF random() < 0.01 THEN
-    DELETE FROM troupe.transactions WHERE key IN
-      (SELECT key FROM troupe.transactions WHERE expires_at < now() LIMIT 1000 FOR UPDATE SKIP LOCKED);
   END IF;
 END $$`;
 const IN_TRANSACTION = "current_setting('troupe.in_transaction', true) = 'on'";
 
+// One in a hundred transactions deletes ten times the rows that they have added.
+const PRUNE_PROBABILITY = 0.01;
+// The order and the array keep the planner from scanning the table. Partitions can repeat a ctid, hence both conditions.
+// Here and in `read`, IS keeps a condition from selecting the index of `expires_at` when statistics are stale.
+const PRUNE = `DELETE FROM troupe.transactions WHERE (expires_at < now()) IS TRUE AND ctid = ANY (ARRAY(
+  SELECT ctid FROM troupe.transactions WHERE expires_at < now() ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED))`;
+
 /** The names that each running handler has used. */
 const usedNames = new WeakMap<Context, Set<string>>();
+const warnings = new Set<string>();
 
 /**
  * Runs `work` in a transaction, unless an earlier delivery of the running handler's request has committed it. Returns
@@ -78,51 +99,110 @@ export function transaction<Client extends PoolClient, Result>(
 export function transaction<Handle, Result>(
   database: Database<Handle>, work: (handle: Handle) => Promise<Result>, options?: TransactionOptions,
 ): Promise<Json<Result>>;
+export function transaction<Handle, Result>(
+  database: Kysely<Handle> | PostgresJs<Handle>, work: (handle: Handle) => Promise<Result>, options?: TransactionOptions,
+): Promise<Json<Result>>;
 export function transaction<Result>(
   database: SqlDatabase, work: (sql: Sql) => Promise<Result>, options?: TransactionOptions,
 ): Promise<Json<Result>>;
 export async function transaction(
-  database: Pool<PoolClient> | Database<any>,
-  work: (handle: any) => Promise<unknown>,
-  { name = "", retentionMs = RETENTION_MS }: TransactionOptions = {},
+  database: unknown, work: (handle: any) => Promise<unknown>, options: TransactionOptions = {},
 ): Promise<unknown> {
-  if (!Number.isSafeInteger(retentionMs) || retentionMs <= 0) {
-    throw new TroupeError("E-setting", "`retentionMs` must be a positive integer");
-  }
+  checkOptions(options);
+  const { name = "", retentionMs = RETENTION_MS, isolationLevel } = options;
   const request: Context & { [SERVICE]?: string; [MAX_BYTES]?: number } = context();
   const names = usedNames.get(request) ?? new Set();
   if (names.has(name)) throw new TroupeError("E-setting", "each `transaction` of one handler needs its own `name`");
   usedNames.set(request, names.add(name));
   // A worker can send one explicit key to several services that share a database.
-  const key = literal(JSON.stringify([request[SERVICE] ?? "", request.key, name]));
+  const key = JSON.stringify([request[SERVICE] ?? "", request.key, name]);
+  const statements = statementsFor(key, retentionMs, isolationLevel);
   // A result that cannot be the answer must fail before the commit.
   const run = async (handle: unknown): Promise<string> => serialized(await work(handle), request[MAX_BYTES]);
   try {
-    return await begin(database, handle => once(queryOf(handle), { key, retentionMs }, () => run(handle)));
+    const outcome = await withDriver(database, driver => commit(driver, statements, run));
+    if (!outcome) throw unsupported(database);
+    if (outcome.transactionId && Math.random() < PRUNE_PROBABILITY) await prune(database);
+    return JSON.parse(outcome.result);
   } catch (error) {
     names.delete(name);
     throw error;
   }
 }
 
-async function once(
-  query: Query, { key, retentionMs }: { key: string; retentionMs: number }, work: () => Promise<string>,
-): Promise<unknown> {
-  await query(PREPARE);
-  // This waits for a concurrent delivery to commit or roll back.
-  const claimed = await query(`INSERT INTO troupe.transactions (key, expires_at)
-    SELECT ${key}, now() + ${retentionMs} * interval '1 millisecond' WHERE ${IN_TRANSACTION}
-    ON CONFLICT DO NOTHING RETURNING result`);
-  if (claimed.length === 0) {
-    const [stored] = await query(`SELECT result FROM troupe.transactions WHERE key = ${key}`);
-    if (!stored) throw new TroupeError("E-setting", "the database connection is not in a transaction");
-    return JSON.parse(stored.result ?? endedEarly());
+function checkOptions(options: TransactionOptions): void {
+  const { name: _name, retentionMs = RETENTION_MS, isolationLevel, ...unknown } = options;
+  for (const option of Object.keys(unknown)) {
+    warnOnce(`\`transaction\` ignores the unknown option \`${option}\`; use \`name\`, \`retentionMs\` or \`isolationLevel\``);
   }
-  const result = await work();
-  const saved = await query(
-    `UPDATE troupe.transactions SET result = ${literal(result)} WHERE key = ${key} AND ${IN_TRANSACTION} RETURNING key`,
-  );
-  return saved.length === 0 ? endedEarly() : JSON.parse(result);
+  if (!Number.isSafeInteger(retentionMs) || retentionMs <= 0) {
+    throw new TroupeError("E-setting", "`retentionMs` must be a positive integer");
+  }
+  if (isolationLevel !== undefined && !ISOLATION_LEVELS.includes(isolationLevel)) {
+    throw new TroupeError("E-setting", `\`isolationLevel\` must be one of: ${ISOLATION_LEVELS.join(", ")}`);
+  }
+}
+
+function warnOnce(message: string): void {
+  if (!warnings.has(message)) process.emitWarning(message, "TroupeWarning");
+  warnings.add(message);
+}
+
+function statementsFor(key: string, retentionMs: number, isolationLevel: string | undefined): Statements {
+  // Unlike an UPDATE, an upsert always uses the index, and takes no predicate lock on which other keys could conflict.
+  const upsert = (result: string, action: string): string => `INSERT INTO troupe.transactions (key, result, expires_at)
+    SELECT ${literal(key)}, ${result}, now() + ${retentionMs} * interval '1 millisecond' WHERE ${IN_TRANSACTION}
+    ON CONFLICT (key) ${action} RETURNING CAST(txid_current() AS text)`;
+  return {
+    prepare: isolationLevel ? [`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}`, PREPARE] : [PREPARE],
+    // Both wait for a concurrent delivery to end. Only the second, which replaces an expired result, locks a stored row.
+    claims: [
+      upsert("NULL", "DO NOTHING"),
+      upsert("NULL", "DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE transactions.expires_at < now()"),
+    ],
+    // The literal has the collation "C", which rules out the index. The subquery yields to the column's collation.
+    read: `SELECT result FROM troupe.transactions WHERE key = (SELECT ${literal(key)} COLLATE "default") AND (expires_at < now()) IS FALSE`,
+    save: result => upsert(literal(result), "DO UPDATE SET result = excluded.result"),
+  };
+}
+
+/** Returns a committed outcome, or nothing if the library has not started a transaction. */
+async function commit(driver: Driver, statements: Statements, work: (handle: unknown) => Promise<string>): Promise<Outcome | undefined> {
+  let hasStarted = false;
+  let outcome: Outcome | undefined;
+  await driver.begin(async (query, handle) => {
+    hasStarted = true;
+    outcome = await once(query, statements, () => work(handle));
+  });
+  // Knex resolves as soon as the function calls `commit` or `rollback`.
+  if (hasStarted && !outcome) endedEarly();
+  if (!outcome?.transactionId) return outcome;
+  // The COMMIT of an aborted transaction rolls back without an error.
+  const status = await driver.query(`SELECT txid_status(${outcome.transactionId})`);
+  if (status === "committed") return outcome;
+  const advice = "await every statement in its function, and do not run it inside another transaction";
+  throw new TroupeError("E-setting", `the transaction is ${status} instead of committed; ${advice}`);
+}
+
+async function once(query: Query, statements: Statements, work: () => Promise<string>): Promise<Outcome> {
+  for (const statement of statements.prepare) await query(statement);
+  for (const claim of statements.claims) {
+    if ((await query(claim)) !== undefined) {
+      const result = await work();
+      return { result, transactionId: (await query(statements.save(result))) ?? endedEarly() };
+    }
+    const stored = await query(statements.read);
+    if (stored !== undefined) return { result: stored ?? endedEarly() };
+  }
+  throw new TroupeError("E-setting", "the database connection is not in a transaction");
+}
+
+/** Has its own transaction, so that its locks and failures do not affect the handler's. */
+async function prune(database: unknown): Promise<void> {
+  await withDriver(database, driver => driver.begin(async query => {
+    await query("SET TRANSACTION ISOLATION LEVEL read committed");
+    await query(PRUNE);
+  })).catch(error => warnOnce(`\`transaction\` cannot delete expired results: ${messageOf(error)}`));
 }
 
 function endedEarly(): never {
@@ -147,55 +227,4 @@ function withoutParsers(result: any): unknown {
 /** The drivers have no common syntax for parameters, and hexadecimal digits need no quoting under any setting. */
 function literal(text: string): string {
   return `convert_from(decode('${Buffer.from(text).toString("hex")}', 'hex'), 'UTF8')`;
-}
-
-function queryOf(handle: any): Query {
-  return async text => {
-    // The `query` of Drizzle is an object, and its postgres.js driver returns the rows themselves.
-    const answer = await (typeof handle.execute === "function" ? handle.execute(text) : handle.query(text));
-    return answer.rows ?? answer;
-  };
-}
-
-async function begin(
-  database: Pool<PoolClient> | Database<any>, work: (handle: unknown) => Promise<unknown>,
-): Promise<unknown> {
-  // Concurrent handlers would mix their statements on a single connection.
-  const source: any = (database as any)?.$client ?? database;
-  if (typeof source?.connect === "function" && !("totalCount" in source)) {
-    throw new TroupeError("E-setting", "`transaction` needs a `Pool` of pg, not a single `Client`");
-  }
-  const session: any = (database as any)?.session;
-  if (session?.client === source && typeof source?.connect === "function") {
-    // Drizzle never releases a connection whose BEGIN fails, so a database crash would exhaust its pool.
-    return withClient(source, client => Object.create(session, { client: { value: client } }).transaction(work));
-  }
-  if (typeof (database as any)?.transaction === "function") return (database as Database<unknown>).transaction(work);
-  if (typeof source?.connect !== "function") {
-    throw new TroupeError("E-setting", "`transaction` expects a `Pool` of pg, or a database of Drizzle or PGlite");
-  }
-  return withClient(source, async client => {
-    await client.query("BEGIN");
-    const result = await work(client);
-    await client.query("COMMIT");
-    return result;
-  });
-}
-
-/** Borrows a connection. After a failure, it returns to the pool only if it can roll back. */
-async function withClient(pool: Pool<PoolClient>, use: (client: PoolClient) => Promise<unknown>): Promise<unknown> {
-  const client = await pool.connect();
-  // Without a listener, a lost connection would end the process. The statement that it interrupts fails too.
-  const ignore = (): void => {};
-  client.on("error", ignore);
-  let isBroken = false;
-  try {
-    return await use(client);
-  } catch (error) {
-    await client.query("ROLLBACK").catch(() => (isBroken = true));
-    throw error;
-  } finally {
-    if (!isBroken) client.off("error", ignore);
-    client.release(isBroken);
-  }
 }

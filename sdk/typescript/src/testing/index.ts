@@ -43,8 +43,17 @@ export interface RecordedRequest {
   attempt: number;
 }
 
-/** A number of milliseconds, or a string such as `"30s"` or `"2d"`. */
-export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d" | "w"}`;
+/** A number of milliseconds, or a string such as `"30s"`, `"1h30m"` or `"2 days"`. */
+export type Duration =
+  | number
+  | `${number | `${number},${number}`}${"" | " "}${DurationUnit}`
+  | `${number}${"w" | "d" | "h" | "m" | "s"}${`${number}` | `${string}${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9}`}${string}`;
+
+/** The symbol or the name of a unit of time. */
+type DurationUnit =
+  | "w" | "d" | "h" | "m" | "s" | "ms" | "us" | "ns"
+  | `${"wk" | "week" | "day" | "hr" | "hour" | "min" | "minute" | "second"}${"" | "s"}`
+  | `${`${"" | "m" | "u" | "n"}sec` | `${"milli" | "micro" | "nano"}${"" | "second"}`}${"" | "s"}`;
 
 /** A running node. Close it with `close` or `await using`. If the test process dies first, the node is killed too. */
 export class TestEnvironment<Module = any> implements AsyncDisposable {

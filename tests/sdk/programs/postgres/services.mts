@@ -4,9 +4,8 @@ import { RetryableError, context, serve, service, transaction } from "@troupe/sd
 import { drizzle } from "drizzle-orm/node-postgres";
 import { integer, pgTable, serial } from "drizzle-orm/pg-core";
 import pg from "pg";
+import { close, libraries, pool } from "./libraries.mjs";
 
-const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
-pool.on("error", () => {}).on("connect", client => client.on("error", () => {}));
 const db = drizzle(pool);
 const orders = pgTable("orders", { line: serial(), id: integer() });
 const NOTE = "it's 100% :done \\ ✓";
@@ -63,5 +62,14 @@ const Drizzle = service("Drizzle", {
   },
 });
 
-await serve([Pg, Drizzle]);
-await pool.end();
+const others = ["Kysely", "Knex", "PostgresJs"].map(name => service(name, {
+  async save(id: number) {
+    return reply(id, await libraries[name](async query => {
+      const [{ line }] = await query(`INSERT INTO orders (id) VALUES (${id}) RETURNING line`);
+      return { line, note: NOTE };
+    }));
+  },
+}));
+
+await serve([Pg, Drizzle, ...others]);
+await close();

@@ -4,6 +4,9 @@ import { service, step, workflow } from "troupe";
 const services = {
   Pg: service("Pg"),
   Drizzle: service("Drizzle"),
+  Kysely: service("Kysely"),
+  Knex: service("Knex"),
+  PostgresJs: service("PostgresJs"),
   Psycopg: service("Psycopg"),
   AsyncPsycopg: service("AsyncPsycopg"),
   Alchemy: service("Alchemy"),

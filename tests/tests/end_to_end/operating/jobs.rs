@@ -210,7 +210,10 @@ fn a_cancelled_batch_counts_exactly_the_instances_that_it_changed() {
     cluster.deploy(&[("waiter.js", WAITER)]);
     start_waiters(&node, 200);
     let id = node
-        .post("/v1/batches", &json!({ "action": "pause", "filter": {} }))
+        .post(
+            "/v1/batches",
+            &json!({ "action": "pause", "filter": { "since_ms": 0 } }),
+        )
         .expect(202)
         .text_of("id");
     let paused =

@@ -1,5 +1,7 @@
 //! Tests the project manifest: its edition and variables in every command, and deploys that rename or remove workers.
 
+mod releases;
+
 use std::process::Command;
 
 use serde_json::json;

@@ -88,6 +88,30 @@ fn open_bank(admin: &Client<'_>) -> String {
 }
 
 #[test]
+fn a_permission_covers_all_names_of_a_renamed_worker() {
+    let (cluster, directory, admin) = start_secured();
+    let clients = [("Account", 200), ("Wallet", 200), ("Other", 403)].map(|(name, status)| {
+        let permission = format!("read default/{name}");
+        let token = token(directory.path(), &name.to_lowercase(), &[&permission]);
+        (Client(&cluster, token), status)
+    });
+    let source = "import { actor } from 'troupe';
+        export const Purse = actor(class { add() {} }, { formerNames: ['Account', 'Wallet'] });";
+    let files = json!({ "files": [{ "name": "purse.js", "source": source }] });
+    Client(&cluster, admin)
+        .post("/v1/programs", &files)
+        .expect(200);
+    for (client, status) in clients {
+        client.await_status("/v1/whoami", 200);
+        for name in ["Account", "Wallet", "Purse"] {
+            client
+                .get(&format!("/v1/workers/{name}/instances"))
+                .expect(status);
+        }
+    }
+}
+
+#[test]
 fn no_route_returns_data_of_a_worker_that_the_client_may_not_read() {
     let (cluster, directory, admin) = start_secured();
     let admin = Client(&cluster, admin);

@@ -1,6 +1,7 @@
-//! Tests that a request which has only waited for its service is not in doubt.
+//! Tests that a request which has only waited for its service is not in doubt, and keeps to its rate.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
@@ -55,4 +56,26 @@ fn requests_to_an_absent_service_survive_timeouts_and_changes_of_leader() {
     }
     troupe(&["calls", "retry", "Send/hasty", "--url", &node.url()]).expect_code(0);
     assert!(keys.insert(host.expect("request")["key"].to_string()));
+}
+
+#[test]
+fn a_service_that_returns_gets_its_requests_at_its_rate() {
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[("send.js", SCRIPT)]);
+    let url = cluster.any().url();
+    troupe(&["limit", "set", "Model", "--rate", "5/s", "--url", &url]).expect_code(0);
+    for key in 0..10 {
+        start(&cluster, &key.to_string(), "1h");
+    }
+    time_out(&cluster, "hasty");
+    let returned = Instant::now();
+    let mut host = Host::connect(&url, 16);
+    let mut keys = BTreeSet::new();
+    for _ in 0..10 {
+        let request = host.expect("request");
+        assert_eq!(request["attempt"], 1);
+        assert!(keys.insert(request["key"].to_string()));
+    }
+    // Nine intervals, less the tolerance. A slow machine only takes longer.
+    assert!(returned.elapsed() >= Duration::from_millis(1400));
 }

@@ -178,7 +178,7 @@ fn a_batch_decides_only_for_the_selection_of_a_preview() {
     let preview = node.post("/v1/batches", &listed).expect(202).text_of("id");
     assert_eq!(counts(&finished(&node, &preview)), [1, 0, 0]);
     for invalid in [
-        json!({ "action": "resume", "decision": resend, "filter": {} }),
+        json!({ "action": "resume", "decision": resend, "filter": { "since_ms": 0 } }),
         json!({ "action": "resume", "decision": resend, "selection": plain }),
         json!({ "action": "kill", "decision": resend, "selection": preview }),
         json!({ "action": "resume", "selection": preview }),
@@ -210,8 +210,7 @@ fn a_job_that_another_node_continues_decides_once_and_counts_every_run() {
     }
     await_suspensions(&node);
     let decision = json!({ "action": "answer", "value": 1 });
-    let request =
-        json!({ "action": "resume", "decision": decision, "filter": {}, "dry_run": true });
+    let request = json!({ "action": "resume", "decision": decision, "filter": { "since_ms": 0 }, "dry_run": true });
     let preview = node.post("/v1/batches", &request).expect(202).text_of("id");
     finished(&node, &preview);
     let runs = format!("/v1/batches/{preview}/runs");

@@ -3,7 +3,7 @@
 use super::check;
 
 /// Completes the members of a class worker. The text before `@@` precedes it, and that after `%%` gives its options.
-fn class(script: &str) -> String {
+pub(super) fn class(script: &str) -> String {
     let (module, rest) = script.split_once("@@").unwrap_or(("", script));
     let (members, options) = rest.split_once("%%").unwrap_or((rest, ""));
     format!("{module} export const W = act(class {{ {members} }}, {{ {options} }});")
@@ -43,7 +43,7 @@ fn objects_of_other_classes_follow_their_class() {
     const MONEY: &str = "class Money { #c; constructor(c) { this.#c = c } show() { return this.#c } } @@ all = new Set([new Money(5)]); f() { return [...this.all].map(m => m instanceof Money && m.show()) }";
     check(class, &[
         [MONEY, &MONEY.replace("#c; ", "#c; unit = 'EUR'; ").replace("return this.#c", "return this.#c + this.unit"), "", "| f()", "[5EUR]"],
-        [MONEY, &MONEY.replace("Money", "Cash"), "", "|", "stays: a value of `Money`"],
+        [MONEY, &MONEY.replace("Money", "Cash"), "", "| f()", "[5]"],
         [MONEY, &MONEY.replace("class Money", "class Unit { #u = 1; u() { return this.#u } } class Money extends Unit").replace("this.#c = c", "super(); this.#c = c").replace("m.show()", "m.u()"), "", "| f()", "[1]"],
         [MONEY, "f() { return 1 }", "lost", "| f()", "1"],
     ]);

@@ -5,6 +5,8 @@ mod functions;
 mod modules;
 mod random;
 mod replays;
+mod rollbacks;
+mod routine;
 mod secrets;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -7,11 +7,14 @@ import { scheduler } from "./tasks.ts";
 const isDeploying = native("isDeploying");
 const KIND = Symbol("kind");
 const ADVICE = Symbol("advice");
+const CALLED_BUG = Symbol("called bug");
 const FRAME = "\n    at ";
+/** Separates the frames of a called method from those of its caller. */
+const REMOTE_CALL = `${FRAME}a remote call`;
 const CAUSES_MAX = 16;
 const THROWN_MAX = 16;
 
-type Marked = { [KIND]?: ErrorKind; [ADVICE]?: string; cause?: unknown; code?: unknown };
+type Marked = { [KIND]?: ErrorKind; [ADVICE]?: string; [CALLED_BUG]?: true; cause?: unknown; code?: unknown };
 
 /** A refusal: it is not retried, and it fails the run instead of suspending it. */
 export class FinalError extends Error {}
@@ -38,12 +41,16 @@ export function restoreClass(error: unknown): void {
   if (resendsRequests && error instanceof Error && error.name === "FinalError") Reflect.setPrototypeOf(error, FinalError.prototype);
 }
 
-/** Gives an error without a stack, such as that of a reply, the calls that await the current one. */
+/** Gives an error without frames of this worker, such as that of a reply, the calls that await the current one. */
 export function locate(error: unknown): void {
-  if (!(error instanceof Error) || isCancellation(error) || String(error.stack).includes(FRAME)) return;
+  if (!(error instanceof Error) || isCancellation(error)) return;
+  const stack = String(error.stack);
+  const place = stack.endsWith(REMOTE_CALL) || !stack.includes(FRAME) ? stack.length : stack.indexOf(FRAME);
+  if (place < stack.length && !stack.startsWith(REMOTE_CALL, place)) return;
   const here = String(new Error().stack);
   const at = here.indexOf(FRAME);
-  if (at >= 0) Reflect.defineProperty(error, "stack", { value: `${error}${here.slice(at)}`, writable: true, configurable: true });
+  const head = stack.endsWith(REMOTE_CALL) ? stack : String(error);
+  if (at >= 0) Reflect.defineProperty(error, "stack", { value: head + here.slice(at) + stack.slice(place), writable: true, configurable: true });
 }
 
 /** Marks an error as handled. The VM would otherwise suspend the run for one of its own that only the runtime has caught. */
@@ -84,8 +91,36 @@ export function isCancellation(error: unknown): boolean {
   return (error as Marked | undefined)?.code === "E-cancelled" && !(error as Marked)[KIND];
 }
 
+/** Tests an error and its causes, up to the first whose kind is decided. */
+function isCausedBy(error: unknown, matches: (cause: Marked) => boolean): boolean {
+  let current = error as Marked | undefined;
+  for (let depth = 0; current && depth < CAUSES_MAX; depth++) {
+    if (matches(current)) return true;
+    if (current[KIND] || current instanceof FinalError) break;
+    current = current.cause as Marked | undefined;
+  }
+  return false;
+}
+
+/** Returns whether an error is or wraps the bug of a called method, and counts as one of the caller. It does so only in the turn of its reply. */
+export function isCalledBug(error: unknown): boolean {
+  return resendsRequests && isCausedBy(error, cause => scheduler("calledBug", cause) !== undefined);
+}
+
+/** Lets `suspendForEarlierBug` recognize the error of a reply in later turns. */
+export function rememberCalledBug(error: unknown): void {
+  if (isCalledBug(error)) Reflect.defineProperty(error as Error, CALLED_BUG, { value: true });
+}
+
+/** Suspends the run for the bug of a called method that a `catch` block throws again after a wait. */
+export function suspendForEarlierBug(error: unknown): boolean {
+  if (!resendsRequests || !isCausedBy(error, cause => cause[CALLED_BUG] === true)) return false;
+  advise(error, "the run has continued past this call, so a resume cannot repeat it: deploy code that handles the error, or cancel the run to undo it");
+  return suspendTurn(error);
+}
+
 export function isBug(error: unknown, frame?: Frame): boolean {
-  return !isCancellation(error) && (kindOf(error, frame) ?? "bug") === "bug";
+  return isCalledBug(error) || (!isCancellation(error) && (kindOf(error, frame) ?? "bug") === "bug");
 }
 
 /** Attaches a remedy to an error. Only a suspension shows it, because a script may compare the message. */

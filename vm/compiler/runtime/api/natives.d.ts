@@ -17,6 +17,21 @@ interface Scheduler {
   (operation: "awaitUpgrade"): Promise<void>;
   /** Undoes this turn and suspends the run. Returns false, and does nothing, while the run is being cancelled. */
   (operation: "suspendTurn", error: unknown): boolean;
+  /** Like `suspendTurn`, if the error is the bug of a called method, and is certain to fail the run. */
+  (operation: "suspendIfUncaught", error: unknown): boolean;
+  /** If the error is this turn's reply and the bug of a called method, tells what has become of that method's changes. */
+  (operation: "calledBug", error: unknown): "rolled back" | "kept" | undefined;
+  /** Returns the values of the instance's fields, including the private ones. */
+  (operation: "fields"): unknown[];
+  (operation: "isConcurrent", method: string): boolean;
+  /** Keeps the method that this turn has started from being rolled back by an error that it throws. */
+  (operation: "keepChanges"): void;
+  /** Deletes the actor if the running method succeeds. Throws in a workflow and in a constructor. */
+  (operation: "deleteSelf"): void;
+  /** Returns the record in the running method's dead letter, `null` without one, and `undefined` if it cannot become one. */
+  (operation: "earlierProgress"): unknown;
+  /** Returns the bytes that a value takes in a message, or infinity if it would not stay intact. */
+  (operation: "sizeOf", value: unknown): number;
   (operation: "backOff", failure: Error, step: Promise<unknown> | undefined, body: unknown): Promise<unknown>;
   /** Says that a step which has backed off has ended. */
   (operation: "endRetries"): void;
@@ -39,6 +54,9 @@ interface Scheduler {
   /** Returns the first time after `after` that a cron expression matches. */
   (operation: "nextTime", expression: string, after: number): number | undefined;
   (operation: "address", which: "self" | "outbox" | "results"): Address;
+  /** Returns the name and the parameters of a method, as a call carries them. */
+  (operation: "signature", name: string): string | undefined;
+  (operation: "formerMethods", name: string): string;
   (operation: "isHandler", name: string): boolean;
   /** Returns the state of that name. If the run has none, `initial` becomes it, and inherits from the previous run. */
   <State extends object>(operation: "namedState", options: { as: string }, initial?: State): State | undefined;
@@ -61,16 +79,20 @@ interface Natives {
 interface Runtime {
   run: unknown;
   handle: unknown;
+  handleAgain: unknown;
   restarted: unknown;
   resumed: unknown;
   revived: unknown;
   draw: unknown;
+  stuck: unknown;
+  /** Compiled code calls this one. */
+  beforeCleanup: unknown;
 }
 
 /** A file that the compiler generates. */
 declare module "troupe:retries" {
   /** Whether the manifest has `"retries": "requests"`. */
   export const resendsRequests: boolean;
-  /** Whether the scheduler has the operations `recall`, `fateOf` and `isTimerTurn`. */
+  /** Whether the scheduler has the operations of semantics version 7, such as `recall`. */
   export const canRecall: boolean;
 }

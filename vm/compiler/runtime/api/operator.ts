@@ -17,7 +17,7 @@ runtime.resumed = function resumed(): void {
   resumes++;
 };
 
-let isRevived = false;
+export let isRevived = false;
 
 runtime.revived = function revived(): void {
   resumes++;

@@ -1,6 +1,7 @@
 // Sagas, and the undos of steps. The scheduler holds the undos, so that it can report those that never run.
 
-import { isBug, isCancellation, kindOf, messageOf, suspendTurn } from "./errors.ts";
+import { canRecall } from "troupe:retries";
+import { isBug, isCancellation, kindOf, messageOf, suspendForEarlierBug, suspendTurn } from "./errors.ts";
 import { suspend } from "./operator.ts";
 import { requireFunction } from "./options.ts";
 import type { Saga, Step, Task } from "./records.ts";
@@ -108,6 +109,8 @@ export async function saga<Result>(body: () => Result | Promise<Result>): Promis
   } catch (error) {
     const isFailedRequest = kindOf(error) === undefined && rulesOf(caller.step).hasFailedRequest(caller);
     if (own.hasUndos && !isFailedRequest && isBug(error, caller.frame) && suspendTurn(error)) return never();
+    if (own.hasUndos && canRecall && scheduler("suspendIfUncaught", error)) return never();
+    if (own.hasUndos && suspendForEarlierBug(error)) return never();
     await runtime.runIn(runtime.beginUndos(own.scope), () => runUndos(own.scope));
     throw error;
   } finally {

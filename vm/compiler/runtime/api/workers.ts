@@ -1,17 +1,23 @@
 // `workflow` and `actor`, and the functions through which the scheduler enters their code.
 
-import { isBug, misuse, suspendTurn } from "./errors.ts";
+import { canRecall } from "troupe:retries";
+import { isBug, isCalledBug, misuse, suspendTurn } from "./errors.ts";
+import { takeFormerMethods } from "./formerly.ts";
 import { readOptions, requireFunction, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
+import { noteFailure, progressOf } from "./progress/record.ts";
+import { beginRetry, endRetry } from "./progress/retries.ts";
+import { readRevert } from "./reverts.ts";
+import type { Revert } from "./reverts.ts";
 import { never } from "./sagas.ts";
-import { accept, open } from "./schedules.ts";
+import { accept, isTick, open, watchCall } from "./schedules.ts";
 import type { Tick } from "./schedules.ts";
-import { existingTask } from "./tasks.ts";
+import { currentTask, existingTask, scheduler } from "./tasks.ts";
 import { isSchema, validate } from "./validation.ts";
 import type { Schema } from "./validation.ts";
 
-const COMMON = ["labels", "query", "retention", "budget"];
-const OF_CLASSES = ["methods", "version", "migrate", "transient", "formerly"];
+const COMMON = ["labels", "query", "retention", "budget", "formerNames"];
+const OF_CLASSES = ["methods", "version", "migrate", "revert", "transient", "formerly"];
 const OF_WORKFLOWS = ["input", "limit", "schedule", "missed", "overlap"];
 const OF_ACTORS = ["concurrent", "key", "subscribe"];
 
@@ -20,6 +26,7 @@ const DEFINITION = Symbol("definition");
 
 interface Definition {
   isWorkflow: boolean;
+  revert?: Revert;
   /** The schemas of each method's arguments. The input of a workflow is under `run`. */
   schemas: Record<string, (Schema | undefined)[] | undefined>;
 }
@@ -55,10 +62,11 @@ function readFields({ transient = [], formerly = {} }: Options): string | undefi
 function define(body: Body, options: Options, isWorkflow: boolean): unknown {
   if (Object.hasOwn(body, DEFINITION)) misuse("E0206", "a function or class can be only one worker; wrap or extend it for another");
   Object.defineProperty(body, DEFINITION, { value: { isWorkflow, schemas: readSchemas(body, options) } });
-  const own = ["input", "methods", "transient", "formerly"];
+  if (options.revert !== undefined) body[DEFINITION].revert = readRevert(options);
+  const own = ["input", "revert", "methods", "transient", "formerly"];
   const rest = Object.fromEntries(Object.entries(options).filter(([name]) => !own.includes(name)));
   const { act } = runtime.api as unknown as { act(body: unknown, options: Options): unknown };
-  return act(body, { ...rest, fields: readFields(options), daemon: isWorkflow ? false : undefined });
+  return act(body, { ...rest, fields: readFields(takeFormerMethods(body, options)), daemon: isWorkflow ? false : undefined });
 }
 
 export function workflow(body: Body, options?: object): unknown {
@@ -89,8 +97,28 @@ async function runWorkflow(method: Body, receiver: unknown, input: unknown, { sc
 /** A bug after a request suspends a handler, because its caller could not tell what has been done. */
 function suspendAfterRequest(error: unknown): Promise<never> {
   const frame = existingTask()?.frame;
-  if (frame?.hasRequests && isBug(error, frame) && suspendTurn(error)) return never();
+  // A method that has only passed a call on has nothing half done, and must not let one bad argument stop its actor.
+  const isHalfDone = frame?.hasRequests && !(frame.writes === 1 && isCalledBug(error));
+  if (isHalfDone && isBug(error, frame) && suspendTurn(error)) return never();
+  if (frame?.progress) noteFailure(frame.progress, error);
   throw error;
+}
+
+/** The results of the methods of a workflow that have not finished. */
+const unfinished = new Set<Promise<unknown>>();
+
+function track(result: Promise<unknown>): Promise<unknown> {
+  unfinished.add(result);
+  return result.finally(() => unfinished.delete(result));
+}
+
+export function allMethodsFinished(): boolean {
+  return unfinished.size === 0;
+}
+
+export function keepChanges(): void {
+  if (!canRecall) misuse("E0206", "`keepChanges` needs semantics version 7; finish the upgrade, and deploy again");
+  scheduler("keepChanges");
 }
 
 runtime.run = function run(body: Body, input: unknown): unknown {
@@ -100,11 +128,22 @@ runtime.run = function run(body: Body, input: unknown): unknown {
 runtime.handle = function handle(instance: Instance, name: string, tick: Tick | undefined, ...args: unknown[]): unknown {
   const definition = instance.constructor[DEFINITION];
   if (definition.isWorkflow && name === "run") return runWorkflow(instance.run as Body, instance, args[0], definition);
-  const isDue = Array.isArray(tick);
+  const isDue = isTick(tick);
   if (isDue && !accept(tick)) return undefined;
   const result = invoke(instance[name] as Body, instance, args, isDue ? undefined : definition.schemas[name], false);
+  if (isDue) watchCall(tick, result);
   // An async wrapper would be younger than the handler, so a cancellation would end it before the handler's undos.
-  return result instanceof Promise ? result.catch(suspendAfterRequest) : result;
+  if (!(result instanceof Promise)) return result;
+  const guarded = result.catch(suspendAfterRequest);
+  return definition.isWorkflow ? track(guarded) : guarded;
+};
+
+/** Like `handle`, for a message that has the record of an earlier execution. */
+runtime.handleAgain = function handleAgain(instance: Instance, name: string, ...rest: unknown[]): unknown {
+  const progress = progressOf(currentTask().frame)!;
+  beginRetry(progress, name);
+  const result = (runtime.handle as Body)(instance, name, ...rest);
+  return Promise.resolve(result).then(() => endRetry(progress.retry!));
 };
 
 runtime.restarted = open;

@@ -42,7 +42,7 @@ pub fn keyed_steps(program: &Program) -> BTreeMap<String, bool> {
     search.steps
 }
 
-fn argument<'a>(call: &'a CallExpression<'a>, at: usize) -> Option<&'a Expression<'a>> {
+pub(super) fn argument<'a>(call: &'a CallExpression<'a>, at: usize) -> Option<&'a Expression<'a>> {
     Some(
         call.arguments
             .get(at)?
@@ -51,7 +51,10 @@ fn argument<'a>(call: &'a CallExpression<'a>, at: usize) -> Option<&'a Expressio
     )
 }
 
-fn declaration(file: &File<'_, '_>, name: &Expression<'_>) -> Option<oxc_semantic::NodeId> {
+pub(super) fn declaration(
+    file: &File<'_, '_>,
+    name: &Expression<'_>,
+) -> Option<oxc_semantic::NodeId> {
     let (scoping, reference) = (file.semantic.scoping(), name.get_identifier_reference()?);
     let symbol = scoping
         .get_reference(reference.reference_id.get()?)
@@ -60,7 +63,7 @@ fn declaration(file: &File<'_, '_>, name: &Expression<'_>) -> Option<oxc_semanti
 }
 
 /// Returns the initializer of a variable, and any other expression itself.
-fn value<'a>(file: &File<'_, 'a>, expression: &'a Expression<'a>) -> &'a Expression<'a> {
+pub(super) fn value<'a>(file: &File<'_, 'a>, expression: &'a Expression<'a>) -> &'a Expression<'a> {
     let variable = declaration(file, expression)
         .and_then(|id| file.semantic.nodes().kind(id).as_variable_declarator());
     let plain = variable.filter(|it| it.id.get_binding_identifier().is_some());

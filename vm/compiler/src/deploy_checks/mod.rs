@@ -1,7 +1,9 @@
 //! Reads from the sources of a program what a deploy must check.
 
+mod call_sites;
 mod keyed_steps;
 mod upgrades;
 
+pub use call_sites::{CallSite, CallSites, call_sites};
 pub use keyed_steps::keyed_steps;
 pub use upgrades::upgrade_calls;

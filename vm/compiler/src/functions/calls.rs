@@ -7,7 +7,7 @@ use oxc_span::{GetSpan, Span};
 use vm::builtins;
 use vm::bytecode::Instruction;
 use vm::codes;
-use vm::commands::options::duration_ms;
+use vm::duration_ms;
 use vm::source::diagnostic::Diagnostic;
 
 use super::Compiler;

@@ -301,6 +301,7 @@ impl<'a> Compiler<'a> {
             self.current().function.returns_function =
                 only.argument.as_ref().is_some_and(is_function_literal);
         }
+        self.find_last_catch(&body.statements);
         self.statements(&body.statements);
         self.emit(Instruction::Undefined);
         self.emit_return();

@@ -222,6 +222,8 @@ struct File<'a> {
     source: &'a Source,
     kind: FileKind,
     classes: ClassSettings,
+    /// Whether the program has `"retries": "requests"`.
+    resends_requests: bool,
     /// The file index for each import specifier.
     imports: &'a BTreeMap<String, usize>,
 }
@@ -248,6 +250,8 @@ struct OpenFunction {
     outer: Lexical,
     /// The hidden variable that collects the values of `using` in the innermost block that has any.
     resources: Option<SymbolId>,
+    /// The start of the `catch` clause after which the function only cleans up.
+    last_catch: Option<u32>,
 }
 
 impl OpenFunction {
@@ -267,6 +271,7 @@ impl OpenFunction {
             coroutine_handler: None,
             outer: Lexical::default(),
             resources: None,
+            last_catch: None,
         }
     }
 }

@@ -64,6 +64,7 @@ pub(super) fn compile(
         };
         let before = linked.mark();
         let file = File {
+            resends_requests: graph.resends_requests(),
             index: *file,
             source,
             kind: graph.kinds[*file],

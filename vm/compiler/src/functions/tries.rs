@@ -3,14 +3,66 @@
 //! `finally` runs once on every path (normal completion, throw, `return`, `break`, `continue`), and a jump inside it
 //! overrides the pending one. Exceeding a limit cannot be caught.
 
-use oxc_ast::ast::{BlockStatement, CatchClause, TryStatement};
+use oxc_ast::AstKind;
+use oxc_ast::ast::{BlockStatement, CatchClause, Expression, Statement, TryStatement};
+use oxc_ast_visit::Visit;
 use vm::bytecode::Instruction;
 use vm::source::Span;
 
 use super::Compiler;
 use super::jumps::{Context, Exit, Finally};
 
+/// Finds out whether statements wait or return a value, and so do more than clean up.
+#[derive(Default)]
+struct WorkSearch {
+    is_found: bool,
+}
+
+impl<'a> Visit<'a> for WorkSearch {
+    fn enter_node(&mut self, kind: AstKind<'a>) {
+        self.is_found |= match kind {
+            AstKind::AwaitExpression(_) | AstKind::YieldExpression(_) => true,
+            AstKind::ForOfStatement(statement) => statement.r#await,
+            AstKind::ReturnStatement(statement) => statement.argument.is_some(),
+            _ => false,
+        };
+    }
+}
+
+/// Returns whether a clause only passes its error to a promise, as the worker of a queue does.
+fn only_rejects(clause: &CatchClause<'_>) -> bool {
+    let [Statement::ExpressionStatement(only)] = clause.body.body.as_slice() else {
+        return false;
+    };
+    matches!(&only.expression, Expression::CallExpression(call) if call.callee_name() == Some("reject"))
+}
+
 impl<'a> Compiler<'a> {
+    /// Notes the last `catch` clause of an async function's body, if only cleanup follows it. In a script, the code after
+    /// a clause that swallows its error may instead be the path of a success.
+    pub(super) fn find_last_catch(&mut self, body: &[Statement<'a>]) {
+        if !self.file.resends_requests
+            || self.file.source.is_runtime()
+            || !self.current().details.kind.is_async()
+        {
+            return;
+        }
+        let is_package = self.is_foreign();
+        let mut search = WorkSearch::default();
+        for (followers, statement) in body.iter().rev().enumerate() {
+            if let Statement::TryStatement(statement) = statement {
+                let has_cleanup = followers > 0 && !search.is_found;
+                self.current().last_catch = statement
+                    .handler
+                    .as_ref()
+                    .filter(|it| has_cleanup && (is_package || only_rejects(it)))
+                    .map(|it| it.span.start);
+                return;
+            }
+            search.visit_statement(statement);
+        }
+    }
+
     pub(super) fn try_statement(&mut self, try_statement: &TryStatement<'a>) {
         match (&try_statement.handler, &try_statement.finalizer) {
             (Some(handler), None) => self.try_catch(&try_statement.block, handler),
@@ -55,14 +107,22 @@ impl<'a> Compiler<'a> {
     }
 
     /// Compiles a `catch` or `finally` block. In an async function, however the block ends, a cancellation in the slot
-    /// `thrown` is thrown again, so that no loop can swallow it.
+    /// `thrown` is thrown again, so that no loop can swallow it. The runtime decides about the block that
+    /// `find_last_catch` has found.
     pub(super) fn cleanup(&mut self, thrown: u16, span: Span, block: impl FnOnce(&mut Self)) {
         if !self.current().details.kind.is_async() {
             return block(self);
         }
+        let precedes_cleanup = self.current().last_catch == Some(span.start);
         self.try_finally(span, block, |compiler, _| {
+            if precedes_cleanup {
+                compiler.read_runtime("beforeCleanup");
+            }
             compiler.emit(Instruction::GetSlot(thrown));
             compiler.operation("#cancellation", 1);
+            if precedes_cleanup {
+                compiler.emit(Instruction::Call(1));
+            }
             compiler.operation("#rethrow", 1);
             compiler.emit(Instruction::Pop);
         });

@@ -75,6 +75,7 @@ struct Manifest {
     name: Option<String>,
     edition: u32,
     retries: Option<Retries>,
+    renames: Option<Renames>,
     #[serde(default)]
     entries: Vec<String>,
     #[serde(default)]
@@ -91,6 +92,14 @@ struct Manifest {
     processes: BTreeMap<String, Process>,
     #[serde(default)]
     webhooks: BTreeMap<String, serde_json::Value>,
+}
+
+/// The behaviour of a deploy if a worker may have been renamed without `formerNames`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Renames {
+    Explicit,
+    Warn,
 }
 
 /// The unit that a step repeats after a transient failure.
@@ -140,6 +149,8 @@ pub struct Project {
     pub edition: Edition,
     /// The retry rules of workflows and actors, if the manifest chooses them.
     pub retries: Option<Retries>,
+    /// Whether a deploy is refused if a worker may have been renamed without `formerNames`.
+    pub has_explicit_renames: bool,
     /// The entry files, relative to the directory. A file name can contain one `*`.
     pub entries: Vec<String>,
     /// The variables of the selected environment.
@@ -296,6 +307,7 @@ impl Manifest {
             name: self.name,
             edition,
             retries: self.retries,
+            has_explicit_renames: self.renames == Some(Renames::Explicit),
             entries: self.entries,
             required: (self.variables.iter())
                 .filter_map(|(name, variable)| Some((name.clone(), variable.required()?)))

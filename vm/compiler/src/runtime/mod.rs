@@ -131,3 +131,11 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
     errors.extend(is_too_early.then(retries_unavailable));
     errors
 }
+
+/// Adds the file for the timers that packages set while they load. It runs first, because other files keep `setTimeout`.
+pub(crate) fn add_module_timers(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic> {
+    let mentions = Mentions::default();
+    let mut loader = Loader::new(graph, &mentions, limits);
+    loader.include("packages/timers.ts");
+    loader.finish()
+}

@@ -15,10 +15,26 @@ use super::commands;
 use super::misuse;
 use super::names::AMBIENT;
 use super::tables::{Action, AddressSpec, Kind, OperandSpec, RefSpec, WaitSpec, host};
-use super::{Stage, current_span};
+use super::{Stage, current_span, timers};
 use crate::trees::UnmatchedPolicy;
 
 impl<'p> Stage<'_, 'p> {
+    /// Returns the error for a function that only a running async worker can call.
+    fn unavailable(&self, machine: &Machine<'p>, name: &Text) -> Trap {
+        let error = |message: String| {
+            vm::Diagnostic::error(codes::STAGE, timers::own_span(machine), message)
+        };
+        Trap::rejected(if self.edition.has_workflows() {
+            error(format!("`{name}` cannot be used at the top level, which runs at deploy time"))
+                .with_hint("call it in a workflow or in a method of an actor; for recurring work, use a schedule")
+        } else {
+            error(format!(
+                "`{name}` cannot be used at deployment or in a command tree"
+            ))
+            .with_hint(misuse::async_only_hint(&name.to_string()))
+        })
+    }
+
     /// Records a failed API call and returns a placeholder, so that the following code is checked too. Fatal errors are
     /// propagated.
     fn placeholder(&self, name: &str, trap: Trap, span: Span) -> Result<Value<'p>, Trap> {
@@ -68,14 +84,15 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         name: &Text,
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
+        match name.as_ascii().unwrap_or_default() {
+            "setTimeout" | "setInterval" if machine.is_deploying_for_package() => {
+                return timers::set(machine);
+            }
+            "clearTimeout" | "clearInterval" => return Ok(Value::Undefined),
+            _ => {}
+        }
         if !AMBIENT.iter().any(|known| *name == **known) {
-            let diagnostic = vm::Diagnostic::error(
-                codes::STAGE,
-                current_span(machine),
-                format!("`{name}` cannot be used at deployment or in a command tree"),
-            );
-            let hint = misuse::async_only_hint(&name.to_string());
-            return Err(Trap::rejected(diagnostic.with_hint(hint)));
+            return Err(self.unavailable(machine, name));
         }
         let function = self.ambient(machine, name)?;
         machine.call(&function, arguments)

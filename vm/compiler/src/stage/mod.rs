@@ -18,6 +18,7 @@ mod randomness;
 mod runtime_functions;
 mod spans;
 mod tables;
+mod timers;
 mod workers;
 
 use std::cell::{Cell, RefCell};
@@ -164,6 +165,23 @@ pub fn compile_files(
     files: &dyn Files,
     limits: &BuildLimits,
 ) -> Result<Compiled, Box<Rejected>> {
+    compile_once(entry, files, limits, false).or_else(|rejected| {
+        if files.semantics().fires_module_timers()
+            && rejected.diagnostics.iter().any(timers::needs_runtime)
+        {
+            compile_once(entry, files, limits, true)
+        } else {
+            Err(rejected)
+        }
+    })
+}
+
+fn compile_once(
+    entry: &str,
+    files: &dyn Files,
+    limits: &BuildLimits,
+    has_module_timers: bool,
+) -> Result<Compiled, Box<Rejected>> {
     let (mut graph, mut import_errors) = Graph::load(entry, files, limits)?;
     // A script that the restricted object model can run keeps using it, and with it its hash and instruction counts.
     let restricted = (!graph.needs_standard).then(|| {
@@ -178,6 +196,9 @@ pub fn compile_files(
     let mut limits = limits.clone();
     let module = restricted.filter(Result::is_ok).unwrap_or_else(|| {
         import_errors.extend(crate::runtime::add_to(&mut graph, &limits));
+        if has_module_timers {
+            import_errors.extend(crate::runtime::add_module_timers(&mut graph, &limits));
+        }
         if graph
             .kinds
             .iter()

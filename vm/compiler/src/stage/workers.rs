@@ -88,6 +88,33 @@ pub(super) fn name_workers<'p>(
         return Err(Box::new(no_workers(stage, &tables.workers)));
     }
     name_unexported_workers(stage, &mut tables.workers);
+    apply_former_names(&mut tables.workers)
+}
+
+/// Gives each renamed worker its first name, so that its addresses, keys and stored data stay the same.
+fn apply_former_names(workers: &mut [WorkerSpec<'_>]) -> Result<(), Box<Diagnostic>> {
+    let mut taken: BTreeSet<String> = workers.iter().map(|worker| worker.name.clone()).collect();
+    for worker in workers {
+        let Some(mut names) = worker.prologue.former_names.take() else {
+            continue;
+        };
+        for name in BTreeSet::from_iter(&names) {
+            check_name(name, worker.span)?;
+            if *name != worker.name && !taken.insert(name.clone()) {
+                let message = format!(
+                    "`{name}` is a former name of `{}`, and also names another worker",
+                    worker.name
+                );
+                let diagnostic = Diagnostic::error(codes::WORKER_NAME, worker.span, message);
+                return Err(Box::new(diagnostic.with_hint(
+                    "a former name still reaches its worker; give the other worker a different name",
+                )));
+            }
+        }
+        names.push(worker.name.clone());
+        worker.name = names.remove(0);
+        worker.prologue.later_names = Some(names);
+    }
     Ok(())
 }
 

@@ -208,6 +208,10 @@ pub(crate) struct Prologue {
     pub(crate) limit: Option<(Handle, Data)>,
     /// The options `onIdle` and `onChildTimeout`, unless both have their defaults.
     pub(crate) timeouts: Option<vm::commands::instruction::TimeoutOptions>,
+    /// The option `formerNames`, until the worker is named.
+    pub(crate) former_names: Option<Vec<String>>,
+    /// The names after the first, if the worker has that option.
+    pub(crate) later_names: Option<Vec<String>>,
     /// The option `budget`, unless it is 1.
     pub(crate) budget: Option<u32>,
     /// The options `transient` and `formerly`, if either is set.

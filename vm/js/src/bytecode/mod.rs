@@ -3,6 +3,7 @@
 //! An instruction takes eight bytes. Built-ins are referenced by name, so a stored program does not depend on one
 //! binary's numbering.
 
+pub mod fragment;
 pub(crate) mod ops;
 pub mod prototypes;
 pub mod standard;

@@ -144,6 +144,8 @@ impl Flags {
     pub const RAW_JSON: Flags = Flags(1 << 13);
     /// The node is the root of a run that has received a stream.
     pub const HAS_STREAMED: Flags = Flags(1 << 12);
+    /// The scope's method has called `deleteSelf`. On the root of a run: that request is final.
+    pub const DELETES: Flags = Flags(1 << 14);
 }
 
 /// The contents of a node that are not values.

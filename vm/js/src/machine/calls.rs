@@ -5,6 +5,7 @@
 
 use super::Machine;
 use super::frames::Captured;
+use crate::bytecode::fragment::Fragment;
 use crate::bytecode::ops::Ops;
 use crate::codes;
 use crate::data::Data;
@@ -139,6 +140,22 @@ impl<'p> Machine<'p> {
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
         self.call_script(function, arguments)
+    }
+
+    /// Evaluates a fragment of the function of `closure` on a copy of the slots of a call.
+    pub fn call_fragment(
+        &mut self,
+        fragment: &'p Fragment,
+        closure: Value<'p>,
+        slots: &[Value<'p>],
+    ) -> Result<Value<'p>, Trap> {
+        let captured = closure.as_node().map_or(Captured::Nothing, Captured::Node);
+        self.enter_native()?;
+        let at = self.stack.len();
+        self.stack.push(closure);
+        self.stack.extend_from_slice(slots);
+        let counted = self.frame.counted();
+        self.run_call((&fragment.0, captured), (at, slots.len()), counted)
     }
 
     /// Resolves a function for repeated calls with `call_back`.

@@ -72,6 +72,7 @@ impl Checker<'_> {
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
             | Instruction::Budget(_)
+            | Instruction::Names(_)
             | Instruction::Fields(_)
             | Instruction::UsualConfig { .. }
             | Instruction::ItemsEnter { .. }
@@ -278,6 +279,7 @@ impl Checker<'_> {
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
                 | Instruction::Budget(_)
+                | Instruction::Names(_)
                 | Instruction::Fields(_)
                 | Instruction::UsualConfig { .. }
         );

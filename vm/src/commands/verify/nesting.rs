@@ -114,9 +114,10 @@ impl Checker<'_> {
                 self.operand(*function)?;
                 self.at_beginning()
             }
-            Instruction::Timeouts(_) | Instruction::Budget(_) | Instruction::Fields(_) => {
-                self.at_beginning()
-            }
+            Instruction::Timeouts(_)
+            | Instruction::Budget(_)
+            | Instruction::Names(_)
+            | Instruction::Fields(_) => self.at_beginning(),
             Instruction::Labels { function: operand }
             | Instruction::UsualConfig { config: operand } => {
                 self.operand(*operand)?;

@@ -27,9 +27,24 @@ pub enum DifferenceKind {
     Recomputed,
     /// An open wait would have another deadline. This never prevents a migration.
     Timer,
+    /// A rollback sets aside a field or variable that the earlier code lacks.
+    SetAside,
+    /// A field or variable gets the value that was set aside.
+    Returned,
+    /// Such a value cannot be kept, or cannot return.
+    Discarded,
 }
 
 impl DifferenceKind {
+    /// Returns whether it reports on a value that a rollback sets aside. That never prevents a migration.
+    #[must_use]
+    pub fn is_about_fields(self) -> bool {
+        matches!(
+            self,
+            DifferenceKind::SetAside | DifferenceKind::Returned | DifferenceKind::Discarded
+        )
+    }
+
     /// Returns the `--accept` value that allows such a difference.
     #[must_use]
     pub fn accept_value(self) -> Option<&'static str> {
@@ -41,7 +56,10 @@ impl DifferenceKind {
             DifferenceKind::Value => "values",
             DifferenceKind::Unchecked => "history",
             DifferenceKind::Recomputed => "recompute",
-            DifferenceKind::Timer => return None,
+            DifferenceKind::Timer
+            | DifferenceKind::SetAside
+            | DifferenceKind::Returned
+            | DifferenceKind::Discarded => return None,
         })
     }
 }
@@ -95,6 +113,13 @@ impl fmt::Display for Difference {
             }
             DifferenceKind::Recomputed => write!(out, "the variables are recomputed from history"),
             DifferenceKind::Timer => write!(out, "{subject} differs"),
+            DifferenceKind::SetAside => write!(out, "{subject} is set aside"),
+            DifferenceKind::Returned => {
+                write!(out, "{subject} returns with the value that was set aside")
+            }
+            DifferenceKind::Discarded => {
+                write!(out, "the rolled-back value of {subject} is discarded")
+            }
         }
     }
 }

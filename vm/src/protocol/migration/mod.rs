@@ -17,6 +17,10 @@ pub(crate) use manual_pairs::{is_at, is_line};
 pub const AFTER_HANDLER: &str =
     "the next message, after the running handler has finished in the old code";
 
+/// Like [`AFTER_HANDLER`], for an actor that begins further methods in the old code until then.
+pub const AFTER_OVERLAP: &str =
+    "the first message after its `concurrent` methods have finished; earlier ones run the old code";
+
 /// The risks that the user has accepted with `--accept`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptedRisks {

@@ -1,6 +1,7 @@
 //! [`Body`]: the steps, waits and variable writes of one function, found by running its bytecode on terms.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::rc::Rc;
 
 use super::terms::{Kind, Term, Terms, call_label, hash, is_pure};
@@ -12,7 +13,7 @@ use js::data::Data;
 /// Maps old names of variables and fields to new ones.
 pub(super) type Renames = BTreeMap<String, String>;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Body {
     /// A hash of the whole function, including the functions within it.
     pub(super) hash: u64,
@@ -21,18 +22,20 @@ pub(super) struct Body {
     pub(super) writes: BTreeMap<u32, (u16, Rc<Term>)>,
     /// For each function that is an argument, the label of the call.
     pub(super) contexts: BTreeMap<u32, String>,
+    /// The instructions that each conditional jump or `try` can skip, with a hash of its condition.
+    pub(super) conditions: Vec<(Range<u32>, u64)>,
     pub(super) heights: Vec<Option<Heights>>,
 }
 
 /// An operation by which the waits around it are recognised.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Step {
     pub(super) at: u32,
     pub(super) kind: StepKind,
     pub(super) term: Rc<Term>,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) enum StepKind {
     Call,
     Assignment,
@@ -59,6 +62,11 @@ pub(super) fn key(code: &Code, index: u32) -> String {
 
 /// Describes an instruction without indices into the program's tables. Slots and jump targets remain.
 pub(super) fn token(code: &Code, instruction: Instruction) -> String {
+    resolved_token(code, instruction).unwrap_or_else(|| format!("{instruction:?}"))
+}
+
+/// Like `token`, but returns `None` for an instruction that can be compared as it is.
+pub(super) fn resolved_token(code: &Code, instruction: Instruction) -> Option<String> {
     use Instruction::*;
     let constant = |at: u32| match code.constants.get(at as usize) {
         Some(Data::Address(address)) => address.to_string(),
@@ -71,7 +79,7 @@ pub(super) fn token(code: &Code, instruction: Instruction) -> String {
         other => format!("{other:?}"),
     };
     let key = |at: u32| key(code, at);
-    match instruction {
+    Some(match instruction {
         Integer(number) => number.to_string(),
         Constant(at) => constant(at),
         StrictEqualConstant(at) => format!("=== {}", constant(at)),
@@ -105,8 +113,17 @@ pub(super) fn token(code: &Code, instruction: Instruction) -> String {
         Native(native) => native_name(code, native).to_owned(),
         InstanceOf(name) => format!("instanceof {}", key(name)),
         CallNative { arguments, native } => format!("{}({arguments})", native_name(code, native)),
-        other => format!("{other:?}"),
-    }
+        _ => return None,
+    })
+}
+
+/// Returns whether a module variable is the export `state` of `troupe`, which is the function of earlier editions.
+fn is_imported_state(code: &Code, variable: u32) -> bool {
+    let standard = code.standard.as_deref();
+    let declared = standard.and_then(|it| it.variables.get(variable as usize));
+    let file = declared.and_then(|it| code.sources.file(it.file as usize));
+    let name = code.variable_name(variable).to_string();
+    name == "state" && file.is_some_and(|(source, _)| source.name.starts_with("troupe:api/"))
 }
 
 fn native_name(code: &Code, native: u32) -> &str {
@@ -119,20 +136,23 @@ fn template(code: &Code, at: u32) -> Vec<String> {
 }
 
 impl Body {
-    /// Analyses a function. `bodies` has those within it, which have lower indices.
+    /// Analyses a function. `hash_of` gives the hashes of those within it. `renames` apply to variables and
+    /// fields, and `variables` only to the former.
     pub(super) fn of(
         code: &Code,
         index: u32,
         (function, details): (&Function, &Details),
-        bodies: &[Body],
+        hash_of: &dyn Fn(u32) -> u64,
         renames: &Renames,
+        variables: &Renames,
     ) -> Body {
         let mut reader = Reader {
             code,
             function,
             details,
-            bodies,
+            hash_of,
             renames,
+            variables,
             at: 0,
             stack: Vec::new(),
             temporaries: BTreeMap::new(),
@@ -148,6 +168,7 @@ impl Body {
             stacks.extend(falls_through.then(|| std::mem::take(&mut reader.stack)));
             reader.merge(&stacks, height.operands as usize);
             if let Some(target) = instruction.target().filter(|target| *target > at) {
+                reader.note_condition(*instruction, target);
                 jumps
                     .entry(target)
                     .or_default()
@@ -195,8 +216,9 @@ struct Reader<'a> {
     code: &'a Code,
     function: &'a Function,
     details: &'a Details,
-    bodies: &'a [Body],
+    hash_of: &'a dyn Fn(u32) -> u64,
     renames: &'a Renames,
+    variables: &'a Renames,
     at: u32,
     stack: Terms,
     /// The last value written to each slot that has no name.
@@ -247,6 +269,21 @@ impl Reader<'_> {
         self.stack = merged.collect();
     }
 
+    fn note_condition(&mut self, mut jump: Instruction, target: u32) {
+        let tested = match jump {
+            Instruction::Jump(_) | Instruction::Suspend { .. } => return,
+            Instruction::IterateNext { slot, .. } => self.slot(slot).hash,
+            _ => {
+                jump.set_target(0);
+                hash(
+                    &token(self.code, jump),
+                    self.stack.last().map(|term| term.hash),
+                )
+            }
+        };
+        self.body.conditions.push((self.at..target, tested));
+    }
+
     fn stack_at_target(&self, instruction: Instruction) -> Terms {
         let mut stack = self.stack.clone();
         match instruction {
@@ -263,7 +300,8 @@ impl Reader<'_> {
 
     fn name(&self, name: u32) -> String {
         let name = key(self.code, name);
-        self.renames.get(&name).cloned().unwrap_or(name)
+        let renamed = self.renames.get(&name).or(self.variables.get(&name));
+        renamed.cloned().unwrap_or(name)
     }
 
     fn slot(&self, slot: u16) -> Rc<Term> {
@@ -438,8 +476,12 @@ impl Reader<'_> {
                 Kind::Literal(Data::Number(-number)),
             ),
             (Ambient(_), _) => self.leaf(&token, Kind::Api),
+            (GetModule(at), _) if is_imported_state(self.code, at) => self.leaf("state", Kind::Api),
             (GetGlobal(_), _) => self.leaf(&token, Kind::Global),
-            (GetModule(at), _) => self.leaf(&token, Kind::Module(at)),
+            (GetModule(at), _) => self.leaf(
+                self.variables.get(&token).unwrap_or(&token),
+                Kind::Module(at),
+            ),
             (GetSlot(slot) | GetSlotChecked { slot, .. } | GetCell { slot, .. }, _) => {
                 self.slot(slot)
             }
@@ -450,10 +492,7 @@ impl Reader<'_> {
             (GetProperty(name), [holder]) => self.member(holder, &key(self.code, name)),
             (GetElement, [holder, name]) => self.element(holder, name),
             (Closure(function), _) => {
-                let hash = self
-                    .bodies
-                    .get(function as usize)
-                    .map_or(0, |body| body.hash);
+                let hash = (self.hash_of)(function);
                 let term = Term::new(token, hash, self.at, Kind::Function(function));
                 self.step(StepKind::Closure(function), &term);
                 term

@@ -46,7 +46,7 @@ pub(super) fn plan(
             .count();
         let same = (0..)
             .zip(&before.captures)
-            .filter(|(_, other)| old.name(**other) == name)
+            .filter(|(_, other)| old.name_in(from, **other) == name)
             .nth(nth);
         let source = match (same, declaration) {
             (Some((at, _)), _) => CaptureOrigin::Old(at),
@@ -124,6 +124,7 @@ pub(super) fn is_assigned(script: &Script<'_>, owner: u32, name: &str) -> bool {
         .unit
         .functions()
         .filter(|(index, _)| script.is_within(*index, owner));
-    let mut instructions = within.flat_map(|(_, (function, _))| &function.instructions);
-    instructions.any(|instruction| matches!(instruction, Instruction::SetCell { name: key, .. } | Instruction::SetCapture { name: key, .. } if script.name(*key) == name))
+    let mut instructions = within
+        .flat_map(|(index, (function, _))| function.instructions.iter().map(move |it| (index, it)));
+    instructions.any(|(index, instruction)| matches!(instruction, Instruction::SetCell { name: key, .. } | Instruction::SetCapture { name: key, .. } if script.name_in(index, *key) == name))
 }

@@ -1,13 +1,13 @@
 //! Compares the fields of the classes that modules declare.
 
 use super::bodies::{Renames, key};
-use super::plan::{ClassMove, Field, Link};
+use super::plan::{ClassMove, Field, TaskPlan};
 use super::script::Script;
 use js::data::value::HeapId;
 use js::image::{Intrinsic, Key};
 
 /// The maximum number of parents of a class that are examined.
-const PARENTS_MAX: usize = 64;
+pub(super) const PARENTS_MAX: usize = 64;
 
 /// The properties that a class and its parents give to an instance.
 #[derive(Default)]
@@ -89,32 +89,39 @@ impl Layout {
     }
 }
 
-/// Plans the classes whose fields differ, and the class `converted` in any case. `old` must apply no renames. A
+pub(super) fn worker_fields(script: &Script<'_>) -> Vec<Field> {
+    let class = script.unit.roots(script.worker).0;
+    class
+        .map(|class| Layout::of(script, class).all_fields())
+        .unwrap_or_default()
+}
+
+/// Plans the classes whose fields differ, and the worker's class if it is converted. `old` must apply no renames. A
 /// transient field is removed, and added again.
 pub(super) fn plan(
     old: &Script<'_>,
     new: &Script<'_>,
-    links: &[Link],
+    plan: &TaskPlan,
     renames: &Renames,
-    converted: Option<HeapId>,
 ) -> Vec<ClassMove> {
-    let link = |id: HeapId| links.get(id.index() as usize)?.target();
+    let link = |id: HeapId| plan.link(id).target();
     let (root, options) = (old.unit.roots(old.worker).0, new.worker.field_options());
+    let converted = root.filter(|_| plan.conversion.is_some() || plan.reverts());
+    let reversed = old
+        .worker
+        .field_options()
+        .filter(|_| plan.reversal.is_some());
     let plan_class = |class: HeapId| {
-        let (function, _) = old
-            .unit
-            .function(old.unit.function_of(class)?)
-            .filter(|(_, details)| details.kind.is_class())?;
-        let prototype = old
-            .unit
-            .node(class)?
-            .properties
-            .get(&"prototype".into())?
-            .value
-            .as_node()?;
+        let (name, prototype) = name_and_prototype(old, class)?;
         let (before, after) = (Layout::of(old, class), Layout::of(new, link(class)?));
         let own = options.filter(|_| Some(class) == root);
-        let is_transient = |name: &String| own.is_some_and(|it| it.transient.contains(name));
+        let is_transient = |name: &String| {
+            // Earlier code does not say that a field has become transient.
+            own.is_some_and(|it| it.transient.contains(name))
+                || Some(class) == root
+                    && reversed.is_some_and(|it| it.transient.contains(name))
+                    && !after.assigned.contains(name)
+        };
         let is_same = |old: &Field, new: &Field| {
             old.name == new.name
                 && !is_transient(&new.name)
@@ -142,11 +149,6 @@ pub(super) fn plan(
         });
         let assigned = assigned.map(|field| field.name.clone()).collect();
         let has_changed = !removed.is_empty() || fields.iter().any(|field| field.is_new);
-        let name = if function.name.is_empty() {
-            old.worker.name.clone()
-        } else {
-            function.name.to_string()
-        };
         (has_changed || converted == Some(class)).then_some(ClassMove {
             prototype,
             name,
@@ -155,7 +157,23 @@ pub(super) fn plan(
             assigned,
         })
     };
-    (0..links.len() as u32)
+    (0..plan.links.len() as u32)
         .filter_map(|index| plan_class(HeapId::new(index, true)))
         .collect()
+}
+
+/// Returns `None` if the node is no class. An anonymous class has the name of the worker.
+fn name_and_prototype(script: &Script<'_>, class: HeapId) -> Option<(String, HeapId)> {
+    let unit = script.unit;
+    let (function, details) = unit.function(unit.function_of(class)?)?;
+    if !details.kind.is_class() {
+        return None;
+    }
+    let prototype = unit.node(class)?.properties.get(&"prototype".into())?;
+    let name = if function.name.is_empty() {
+        script.worker.name.clone()
+    } else {
+        function.name.to_string()
+    };
+    Some((name, prototype.value.as_node()?))
 }

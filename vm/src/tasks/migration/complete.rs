@@ -1,12 +1,14 @@
 //! Completes a relinked heap: creates new variables, initialises new fields, and converts states.
 //!
-//! The code that runs here has no time, randomness or script API, so a dry run gives the same result.
+//! The code that runs here can have no effect outside the heap, so a dry run can run it too.
 
 use std::collections::BTreeMap;
 
+use super::fresh::{Fragments, MigrationHost};
 use super::plan::{BRAND, ClassMove, Converter, Field, FrameMove, Source, TaskPlan};
 use super::relink::{Heap, Instance, missing_capture};
 use super::replayed::{self, Replayed};
+use super::reversal;
 use super::script::{Script, Unit};
 use crate::functions::RunHost;
 use crate::protocol::migration::{AcceptedRisks, Blocker};
@@ -72,7 +74,8 @@ fn check_class(
 
 /// Fails if a change to a class or a state blocks the runs that have such an object.
 pub(super) fn check_data(plan: &TaskPlan, old: &Script<'_>) -> Result<(), Blocker> {
-    for class in &plan.classes {
+    // In a rollback, that depends on the result of `revert` and on what each run has set aside.
+    for class in plan.classes.iter().filter(|_| plan.reversal.is_none()) {
         let constructor = old
             .unit
             .node(class.prototype)
@@ -100,11 +103,16 @@ pub(super) fn complete(
 ) -> Result<Used, Blocker> {
     let image = std::mem::take(&mut heap.image);
     let (host, memory) = (PureHost(context.semantics), new.program.pool.take());
+    let full_host = MigrationHost::new(new.program, core, context);
+    let fragments = Fragments::of(new, heap);
     let result = {
         let mut machine = Machine::with(
             new.code.built_ins(),
             new.code,
-            &host,
+            match &full_host {
+                Some(full_host) => full_host,
+                None => &host,
+            },
             context.limits,
             &memory,
             context.semantics,
@@ -121,6 +129,7 @@ pub(super) fn complete(
             replayed,
             calls: BTreeMap::new(),
             addresses,
+            fragments: &fragments,
         };
         match completer.run(heap) {
             Ok(()) => {
@@ -165,6 +174,7 @@ struct Completer<'a, 'p> {
     calls: BTreeMap<(u32, u32), usize>,
     /// The worker's own address, and its outbox.
     addresses: [Slot; 2],
+    fragments: &'p Fragments,
 }
 
 impl<'p> Completer<'_, 'p> {
@@ -198,9 +208,7 @@ impl<'p> Completer<'_, 'p> {
             .instances
             .iter()
             .partition(|instance| conversion.is_some() && instance.object == heap.root);
-        others
-            .into_iter()
-            .try_for_each(|instance| self.instance(instance))?;
+        let unfit = self.instances(&others)?;
         if let Some((migrate, version)) = conversion {
             let unknown = || {
                 Blocker::Incompatible(
@@ -208,6 +216,9 @@ impl<'p> Completer<'_, 'p> {
                 )
             };
             self.convert_instance(converted.first().ok_or_else(unknown)?, migrate, version)?;
+        }
+        for (object, blocker) in self.check_repairs(&unfit)? {
+            *self.machine.node_mut(object) = heap.placeholder(blocker);
         }
         for (at, change) in &heap.states {
             let (version, converter) = change.change.clone()?;
@@ -237,7 +248,11 @@ impl<'p> Completer<'_, 'p> {
         let mut registers: Vec<_> = (coroutine::REGISTERS..)
             .zip(frame.registers.iter().flatten())
             .collect();
-        registers.sort_by_key(|(_, register)| matches!(register.source, Source::Closure(_)));
+        registers.sort_by_key(|(_, register)| match &register.source {
+            Source::Closure(_) => u32::MAX,
+            Source::Computed(range) => range.end,
+            _ => 0,
+        });
         let count = self
             .calls
             .entry((frame.function, frame.instruction))
@@ -256,7 +271,13 @@ impl<'p> Completer<'_, 'p> {
                 Source::Literal(data) => {
                     self.machine.thaw(replayed.as_ref().unwrap_or(data))?.into()
                 }
-                Source::Replayed => self.machine.thaw(&replayed.unwrap_or_default())?.into(),
+                Source::Computed(range) if replayed.is_none() => self
+                    .fragments
+                    .run(self.machine, call, frame.function, range)?
+                    .into(),
+                Source::Replayed | Source::Computed(_) => {
+                    self.machine.thaw(&replayed.unwrap_or_default())?.into()
+                }
                 Source::Config => self.machine.thaw(&self.core.config)?.into(),
                 Source::Itself => self.addresses[0].clone(),
                 Source::Outbox => self.addresses[1].clone(),
@@ -279,6 +300,8 @@ impl<'p> Completer<'_, 'p> {
                     object.into()
                 }
             };
+            let place = (call, frame, slot);
+            let value = reversal::returning_variable(self.machine, self.new, place, value, states);
             match self.machine.node(call).slot(at) {
                 Slot::Variable(variable) => self.machine.set_field(*variable, 0, value),
                 _ => self.machine.set_field(call, at, value),
@@ -320,7 +343,7 @@ impl<'p> Completer<'_, 'p> {
         self.machine
             .node(object)
             .properties
-            .get(key_of(field).slot())
+            .get(field.key().slot())
             .is_some()
     }
 
@@ -328,8 +351,7 @@ impl<'p> Completer<'_, 'p> {
         let attributes = field
             .private_name
             .map_or(Attributes::ALL, |_| Attributes::WRITABLE);
-        self.machine
-            .insert(object, key_of(field), value, attributes)
+        self.machine.insert(object, field.key(), value, attributes)
     }
 
     fn initialise(&mut self, object: HeapId, field: &Field) -> Result<(), Trap> {
@@ -340,6 +362,21 @@ impl<'p> Completer<'_, 'p> {
         self.machine
             .call_with_receiver(&Value::Node(initialiser), &Value::Node(object), &[name])
             .map(drop)
+    }
+
+    /// Gives a new field its initial value, or the one that a rollback has set aside.
+    fn add_field(&mut self, object: HeapId, field: &Field) -> Result<(), Failure> {
+        if self.has(object, field) {
+            return Ok(());
+        }
+        self.initialise(object, field)?;
+        let initial = self.machine.node(object).properties.get(field.key().slot());
+        let initial = initial.map(|entry| entry.value.clone()).unwrap_or_default();
+        reversal::check_return(self.machine, object, &field.name, &initial)?;
+        if let Some(value) = reversal::returning(self.machine, object, &field.name, &initial) {
+            self.define(object, field, value)?;
+        }
+        Ok(())
     }
 
     fn instance(
@@ -364,10 +401,67 @@ impl<'p> Completer<'_, 'p> {
                 .find(|(name, _)| field.renames.as_deref() == Some(*name))
             {
                 Some((_, value)) => self.define(*object, field, value.clone())?,
-                None => self.initialise(*object, field)?,
+                None => self.add_field(*object, field)?,
             }
         }
         Ok(())
+    }
+
+    /// Gives objects their new fields. Returns those that `migrate` must repair or replace, for which they keep their
+    /// removed fields as plain properties.
+    fn instances<'i, 'c>(
+        &mut self,
+        all: &[&'i Instance<'c>],
+    ) -> Result<Vec<&'i Instance<'c>>, Failure> {
+        let can_repair =
+            self.plan.conversion.is_some() && self.machine.semantics.initialises_in_migrations();
+        let mut unfit = Vec::new();
+        for &instance in all {
+            match self.instance(instance) {
+                Err(Failure::Blocker(_)) if can_repair => {
+                    for (name, value) in &instance.removed {
+                        self.machine.insert(
+                            instance.object,
+                            *name,
+                            value.clone(),
+                            Attributes::ALL,
+                        )?;
+                    }
+                    unfit.push(instance);
+                }
+                other => other?,
+            }
+        }
+        Ok(unfit)
+    }
+
+    /// Completes the objects that `migrate` has repaired. Returns the others, which must have become unreachable.
+    fn check_repairs(
+        &mut self,
+        unfit: &[&Instance<'_>],
+    ) -> Result<Vec<(HeapId, Blocker)>, Failure> {
+        let mut blocked = Vec::new();
+        for &instance in unfit {
+            let properties = &mut self.machine.node_mut(instance.object).properties;
+            let mut removed = Vec::new();
+            for (name, _) in &instance.removed {
+                let key = Key::from(*name);
+                removed.extend(
+                    properties
+                        .get(key.slot())
+                        .map(|entry| (*name, entry.value.clone())),
+                );
+                properties.remove(key.slot());
+            }
+            match self.instance(&Instance {
+                removed,
+                ..*instance
+            }) {
+                Err(Failure::Blocker(blocker)) => blocked.push((instance.object, blocker)),
+                other => other?,
+            }
+        }
+        Ok(blocked)
     }
 
     /// Calls a `migrate` function, and returns the properties of its result.
@@ -401,7 +495,7 @@ impl<'p> Completer<'_, 'p> {
         let mut old = HeapNode::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
         let properties = &mut self.machine.node_mut(object).properties;
         properties.retain(|entry| {
-            let field = private().find(|field| *key_of(field).slot() == entry.key);
+            let field = private().find(|field| *field.key().slot() == entry.key);
             let key = field.map_or_else(|| entry.key.clone(), |field| field.name.as_str().into());
             let is_hidden = Key::of_entry(&key).is_private();
             if !is_hidden {
@@ -471,7 +565,7 @@ impl<'p> Completer<'_, 'p> {
                     ))
                     .into());
                 }
-                None => self.initialise(*object, field)?,
+                None => self.add_field(*object, field)?,
             }
         }
         Ok(())
@@ -500,10 +594,4 @@ impl<'p> Completer<'_, 'p> {
         *self.machine.node_mut(state.object) = result;
         Ok(())
     }
-}
-
-fn key_of(field: &Field) -> Key {
-    field
-        .private_name
-        .map_or_else(|| Key::from(field.name.as_str()), Key::symbol)
 }

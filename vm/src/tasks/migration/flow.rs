@@ -1,6 +1,7 @@
 //! Follows the control flow of a function, to find which writes reach a wait and which slots are read after it.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use super::bodies::Body;
 use super::terms::Term;
@@ -96,6 +97,28 @@ impl<'a> Flow<'a> {
             );
         }
         false
+    }
+
+    /// Returns the instructions that may have run since control last reached `from`, if it is at `to`.
+    pub(super) fn between(&self, from: u32, to: u32) -> BTreeSet<u32> {
+        let mut open = vec![to];
+        let mut seen = BTreeSet::from([from]);
+        while let Some(at) = open.pop() {
+            for before in self.predecessors.get(at as usize).into_iter().flatten() {
+                // Any instruction of a `try` block may precede its handler.
+                let is_handler = self.instruction(*before) == Some(Instruction::PushHandler(at));
+                let end = if is_handler { at } else { before + 1 };
+                open.extend((*before..end).filter(|earlier| seen.insert(*earlier)));
+            }
+        }
+        seen
+    }
+
+    /// Returns the first instruction of a range that reads a slot.
+    pub(super) fn first_read(&self, slot: u16, range: &Range<u32>) -> Option<u32> {
+        range
+            .clone()
+            .find(|at| self.instruction(*at).is_some_and(|it| self.reads(it, slot)))
     }
 
     fn reads(&self, instruction: Instruction, wanted: u16) -> bool {

@@ -1,7 +1,10 @@
 //! Pairs the waits of an old function with those of its counterpart, and plans the move of a call from each.
 
+use std::collections::BTreeMap;
+
 use super::bodies::{Body, Step, StepKind};
 use super::flow::Flow;
+use super::fresh::plan_variables;
 use super::functions::is_identical;
 use super::plan::FrameMove;
 use super::registers;
@@ -20,6 +23,8 @@ pub(super) struct FramePlanner<'a> {
     pub(super) manual: &'a [ManualPair],
     /// The worker's old function, if only the runtime calls it.
     pub(super) main: Option<u32>,
+    /// A variable of each old function that may have exchanged its name with another.
+    pub(super) doubts: &'a BTreeMap<u32, String>,
 }
 
 fn is_wait(step: &Step) -> bool {
@@ -144,8 +149,12 @@ impl FramePlanner<'_> {
             if !is_identical || wait.at != other.at {
                 let old = Place::new(old, (from, was), &flows[0], wait.at);
                 let new = Place::new(new, (to, is), &flows[1], other.at);
-                let (registers, dropped) =
+                let (mut registers, dropped) =
                     registers::plan(old, new, self.accepted, self.main == Some(from))?;
+                if self.new.upgrades(to).any(|at| at == other.at) {
+                    self.check_names(from)?;
+                    plan_variables(old, new, self.accepted.back, &mut registers);
+                }
                 (frame.registers, frame.dropped_states) = (Some(registers), dropped);
             }
             Ok(frame)
@@ -162,6 +171,15 @@ impl FramePlanner<'_> {
             (wait.at, other.and_then(|other| plan(wait, other)))
         });
         Ok(moves.collect())
+    }
+
+    fn check_names(&self, function: u32) -> Result<(), Blocker> {
+        match self.doubts.get(&function) {
+            Some(name) if self.manual.is_empty() => Err(Blocker::Incompatible(format!(
+                "another variable is computed as `{name}` was, so their values could be exchanged"
+            ))),
+            _ => Ok(()),
+        }
     }
 
     fn pair_manually(

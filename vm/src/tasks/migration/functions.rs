@@ -6,11 +6,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bodies::{StepKind, key, token};
+use super::bodies::{StepKind, key, resolved_token};
+use super::plan::Link;
 use super::script::{Script, Unit};
 use crate::protocol::migration::{ManualPair, align, is_at};
 use crate::tasks::inspect::module_of;
 use js::bytecode::standard::FileOrigin;
+use js::data::value::HeapId;
+use js::source::Lookup;
 
 /// The container of a function.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,21 +89,23 @@ fn statement_at(unit: Unit<'_>, offset: u32) -> Parent {
 pub(super) fn is_identical((old, from): (Unit<'_>, u32), (new, to): (Unit<'_>, u32)) -> bool {
     let describe = |unit: Unit<'_>, index: u32| {
         let (function, details) = unit.function(index)?;
-        let code = function
+        let code: Vec<_> = function
             .instructions
             .iter()
-            .map(|instruction| token(unit.code, *instruction));
+            .map(|it| resolved_token(unit.code, *it).ok_or(*it))
+            .collect();
         let names = details
             .captures
             .iter()
             .copied()
             .chain(details.variables.iter().map(|variable| variable.name));
-        let tokens: Vec<String> = code.chain(names.map(|name| key(unit.code, name))).collect();
+        let names: Vec<String> = names.map(|name| key(unit.code, name)).collect();
         Some((
             details.kind,
             function.slots,
             function.captures.len(),
-            tokens,
+            code,
+            names,
         ))
     };
     describe(old, from) == describe(new, to)
@@ -161,6 +166,7 @@ fn package_functions(unit: Unit<'_>) -> BTreeMap<(&str, u32, u32, String), u32> 
 pub(super) fn pair(
     scripts: [&Script<'_>; 2],
     outlines: [&Outline; 2],
+    links: &[Link],
     manual: &[ManualPair],
 ) -> BTreeMap<u32, u32> {
     let [old, new] = scripts;
@@ -186,11 +192,14 @@ pub(super) fn pair(
         .iter()
         .filter(|(parent, _)| matches!(parent, Parent::Statement(..)))
     {
-        pairer.siblings(olds, outlines[1].0.get(parent).map_or(&[], Vec::as_slice));
+        let news = outlines[1].0.get(parent).map_or(&[][..], Vec::as_slice);
+        if !pairer.add_unchanged_runtime(outlines, olds, news) {
+            pairer.siblings(olds, news);
+        }
     }
-    while let Some((from, to)) = pairer.open.pop() {
-        pairer.siblings(outlines[0].children(from), outlines[1].children(to));
-    }
+    pairer.descend(outlines);
+    pairer.add_linked(links);
+    pairer.descend(outlines);
     let (changed, news) = (
         changed_packages(old.unit, new.unit),
         package_functions(new.unit),
@@ -219,6 +228,13 @@ fn function_at(unit: Unit<'_>, line: &str) -> Option<u32> {
         .map(|(index, _)| index)
 }
 
+/// Returns the text of the file that has some sibling functions, if it belongs to the runtime.
+fn runtime_text<'a>(unit: Unit<'a>, siblings: &[u32]) -> Option<&'a str> {
+    let (function, _) = unit.function(*siblings.first()?)?;
+    let (source, _) = unit.code.sources.file_at(function.span.start)?;
+    source.is_runtime().then_some(source.text.as_str())
+}
+
 struct Pairer<'a> {
     old: &'a Script<'a>,
     new: &'a Script<'a>,
@@ -245,11 +261,7 @@ impl<'a> Features<'a> {
         let calls = body.steps.iter().filter(|step| step.kind == StepKind::Call);
         Features {
             index,
-            name: script
-                .unit
-                .function(index)
-                .map(|(function, _)| function.name.to_string())
-                .unwrap_or_default(),
+            name: script.function_name(index).unwrap_or_default(),
             context: script.context(index),
             hash: body.hash,
             calls: calls.map(|step| step.term.label.as_str()).collect(),
@@ -276,6 +288,65 @@ impl Pairer<'_> {
         if !self.pairs.contains_key(&from) && self.taken.insert(to) {
             self.pairs.insert(from, to);
             self.open.push((from, to));
+        }
+    }
+
+    /// Pairs the functions of a file of the runtime by position, which needs no analysis. Returns false, and pairs
+    /// none, unless all of them are unchanged.
+    fn add_unchanged_runtime(
+        &mut self,
+        outlines: [&Outline; 2],
+        olds: &[u32],
+        news: &[u32],
+    ) -> bool {
+        let old = self.old.unit;
+        let new = self.new.unit;
+        let text = runtime_text(old, olds);
+        if text.is_none() || text != runtime_text(new, news) {
+            return false;
+        }
+        let mut found = Vec::new();
+        let mut open = vec![(olds, news)];
+        while let Some((olds, news)) = open.pop() {
+            if olds.len() != news.len() {
+                return false;
+            }
+            for (&from, &to) in olds.iter().zip(news) {
+                if self.pairs.contains_key(&from)
+                    || self.taken.contains(&to)
+                    || old.function(from).map(|it| &it.0.name)
+                        != new.function(to).map(|it| &it.0.name)
+                    || !is_identical((old, from), (new, to))
+                {
+                    return false;
+                }
+                found.push((from, to));
+                open.push((outlines[0].children(from), outlines[1].children(to)));
+            }
+        }
+        self.taken.extend(found.iter().map(|(_, to)| *to));
+        self.pairs.extend(found);
+        true
+    }
+
+    fn descend(&mut self, outlines: [&Outline; 2]) {
+        while let Some((from, to)) = self.open.pop() {
+            self.siblings(outlines[0].children(from), outlines[1].children(to));
+        }
+    }
+
+    /// Pairs the remaining functions whose closures in the bases are linked, because they were renamed or moved.
+    fn add_linked(&mut self, links: &[Link]) {
+        let own = |unit: Unit<'_>, id: HeapId| {
+            let function = unit.function_of(id)?;
+            (unit.function(function)?.1.origin == FileOrigin::Script).then_some(function)
+        };
+        for (index, link) in (0..).zip(links) {
+            if let Some(from) = own(self.old.unit, HeapId::new(index, true))
+                && let Some(to) = link.target().and_then(|id| own(self.new.unit, id))
+            {
+                self.add(from, to);
+            }
         }
     }
 

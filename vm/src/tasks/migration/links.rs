@@ -7,12 +7,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::bodies::key;
 use super::functions::changed_packages;
+use super::matching::Declarations;
 use super::plan::Link;
 use super::script::Unit;
 use crate::tasks::inspect::module_of;
 use js::bytecode::standard::Statement;
 use js::data::value::HeapId;
 use js::image::{Class, HeapNode, Intrinsic, Slot};
+
+/// The new position of old statements, and whether they are equivalent.
+type Statements = BTreeMap<u32, (u32, bool)>;
 
 type VariableKey<'a> = (&'a str, String);
 
@@ -29,7 +33,7 @@ fn variable_key<'a>(unit: Unit<'a>, index: u32) -> VariableKey<'a> {
 }
 
 /// Returns for each old statement whether it is unchanged.
-fn unchanged_statements(old: Unit<'_>, new: Unit<'_>) -> Vec<bool> {
+fn unchanged_statements(old: Unit<'_>, new: Unit<'_>, paired: &Statements) -> Vec<bool> {
     fn identity<'a>(
         unit: Unit<'a>,
         statement: &Statement,
@@ -51,10 +55,11 @@ fn unchanged_statements(old: Unit<'_>, new: Unit<'_>) -> Vec<bool> {
         .map(|statement| identity(new, statement))
         .collect();
     let (olds, packages) = (&old.standard.statements, changed_packages(old, new));
-    let mut is_unchanged: Vec<bool> = olds
-        .iter()
-        .map(|statement| {
+    let mut is_unchanged: Vec<bool> = (0_u32..)
+        .zip(olds)
+        .map(|(at, statement)| {
             old.is_step_runtime(statement.span.start)
+                || matches!(paired.get(&at), Some((_, true)))
                 || news.contains(&identity(old, statement))
                     && !packages.contains(module_of(old.file_key(statement.file)))
         })
@@ -83,8 +88,14 @@ fn unchanged_statements(old: Unit<'_>, new: Unit<'_>) -> Vec<bool> {
 }
 
 /// Returns the counterpart of each old node. `roots` are the worker's function or class in both programs.
-pub(super) fn plan(old: Unit<'_>, new: Unit<'_>, roots: Option<(HeapId, HeapId)>) -> Vec<Link> {
-    let is_unchanged = unchanged_statements(old, new);
+pub(super) fn plan(
+    old: Unit<'_>,
+    new: Unit<'_>,
+    declarations: &Declarations<'_>,
+    roots: Option<(HeapId, HeapId)>,
+) -> Vec<Link> {
+    let statements = declarations.statements();
+    let is_unchanged = unchanged_statements(old, new, &statements);
     let origins = old
         .base
         .origins
@@ -115,6 +126,7 @@ pub(super) fn plan(old: Unit<'_>, new: Unit<'_>, roots: Option<(HeapId, HeapId)>
         old,
         new,
         is_kept,
+        statements,
         links: vec![Link::Missing; old.base.nodes.len()],
         taken: BTreeSet::new(),
         open: VecDeque::new(),
@@ -123,15 +135,11 @@ pub(super) fn plan(old: Unit<'_>, new: Unit<'_>, roots: Option<(HeapId, HeapId)>
     Intrinsic::ALL
         .iter()
         .for_each(|intrinsic| linker.link(intrinsic.id(), intrinsic.id()));
-    let news: BTreeMap<_, _> = (0..)
-        .zip(&new.base.variables)
-        .map(|(at, slot)| (variable_key(new, at), slot))
-        .collect();
     for (at, slot) in (0..).zip(&old.base.variables) {
-        if let Some((from, to)) = slot.reference().zip(
-            news.get(&variable_key(old, at))
-                .and_then(|slot| slot.reference()),
-        ) {
+        let other = declarations
+            .variable(at)
+            .and_then(|at| new.base.variables.get(at as usize)?.reference());
+        if let Some((from, to)) = slot.reference().zip(other) {
             linker.link(from, to);
         }
     }
@@ -154,6 +162,7 @@ struct Linker<'a> {
     new: Unit<'a>,
     /// For each old node, whether unchanged code has created it.
     is_kept: Vec<bool>,
+    statements: Statements,
     links: Vec<Link>,
     taken: BTreeSet<u32>,
     /// The pairs whose references have not been followed.
@@ -200,7 +209,20 @@ impl Linker<'_> {
                 first.map(|variable| variable_key(unit, *variable)),
             ))
         }
-        origin(self.old, from) == origin(self.new, to)
+        origin(self.old, from) == origin(self.new, to) || self.equivalence(from, to).is_some()
+    }
+
+    /// Returns whether the statements that have created two nodes are equivalent, or `None` if they are no pair.
+    fn equivalence(&self, from: HeapId, to: HeapId) -> Option<bool> {
+        let position = |unit: Unit<'_>, id: HeapId| {
+            unit.base
+                .origins
+                .get(id.index() as usize)?
+                .statement
+                .checked_sub(1)
+        };
+        let (paired, is_equivalent) = *self.statements.get(&position(self.old, from)?)?;
+        (position(self.new, to)? == paired).then_some(is_equivalent)
     }
 
     fn follow(&mut self, from: &Slot, to: &Slot) {
@@ -280,7 +302,8 @@ impl Linker<'_> {
         };
         if let Some((old, new)) = from.reference().zip(to.reference())
             && self.is_kept.get(old.index() as usize) == Some(&true)
-            && digest(self.old, old) == digest(self.new, new)
+            && (digest(self.old, old) == digest(self.new, new)
+                || self.equivalence(old, new) == Some(true))
         {
             self.link(old, new);
         }

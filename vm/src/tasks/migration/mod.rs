@@ -5,6 +5,8 @@
 //! rewrites the heap without running code, and `complete` runs the initialisers of new fields and the `migrate`
 //! functions. Whatever has no counterpart blocks the migration only if the run still refers to it afterwards.
 //!
+//! `matching` recognises what was only renamed or moved, and `fresh` gives new fields and variables their values.
+//!
 //! A plan says where a run would continue, not whether that is safe. Unless the code before the wait is `unchanged`,
 //! `check` decides that from the run's history.
 
@@ -16,15 +18,19 @@ mod complete;
 mod digests;
 mod flow;
 mod frames;
+mod fresh;
 mod functions;
 mod handlers;
 mod links;
 mod manual_pairs;
+mod matching;
+mod mutations;
 mod overlay;
 mod plan;
 mod registers;
 mod relink;
 mod replayed;
+mod reversal;
 mod script;
 mod shapes;
 mod states;
@@ -32,23 +38,27 @@ mod terms;
 mod unchanged;
 mod waits;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::program::{Program, WorkerDefinition};
-use crate::protocol::migration::{AcceptedRisks, Blocker, ManualPair, PlanError};
+use crate::protocol::migration::{AcceptedRisks, Blocker, Difference, ManualPair, PlanError};
 use crate::protocol::{RunCore, TurnContext, Used};
 use crate::tasks::Tasks;
 use bodies::Renames;
 use frames::FramePlanner;
 use functions::Outline;
 use js::data::value::HeapId;
+use matching::Declarations;
 use plan::{Checks, FunctionMove, Shapes};
 use replayed::Replayed;
 use script::{Script, Unit};
 
 pub(crate) use check::{Decision, INSTRUCTIONS_MAX, Move, Past, RunState, TaskChecker};
+pub(crate) use fresh::outdated_constants;
 pub(crate) use handlers::{without_handlers, without_package_timers};
 pub(crate) use plan::TaskPlan;
+pub(crate) use reversal::aside_changes;
 pub(crate) use waits::{unmatched_waits, waits};
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
@@ -63,6 +73,7 @@ fn form(worker: &WorkerDefinition) -> &'static str {
 
 pub(crate) fn plan(
     old: Side<'_>,
+    via: &[&Program],
     new: Side<'_>,
     accepted: AcceptedRisks,
     manual: &[ManualPair],
@@ -83,28 +94,63 @@ pub(crate) fn plan(
     let renamed = (!renames.is_empty())
         .then(|| Script::new(old, &renames))
         .flatten();
-    let ((Some(unrenamed), Some(new)), true) = (scripts, forms.0 == forms.1) else {
+    let ((Some(unrenamed), Some(mut new)), true) = (scripts, forms.0 == forms.1) else {
         plan.refusal = Some(Blocker::Form(forms.0.to_owned(), forms.1.to_owned()));
         return Ok(plan);
     };
-    let old = renamed.as_ref().unwrap_or(&unrenamed);
+    let mut old = renamed.unwrap_or_else(|| unrenamed.clone());
     let (root, (new_root, migrate)) = (old.unit.roots(old.worker).0, new.unit.roots(new.worker));
     plan.main = old
         .main()
-        .filter(|_| is_called_once(old) && is_called_once(&new));
-    plan.links = links::plan(old.unit, new.unit, root.zip(new_root));
+        .filter(|_| is_called_once(&old) && is_called_once(&new));
+    let declarations = Declarations::pair(&unrenamed, &new);
+    plan.links = links::plan(old.unit, new.unit, &declarations, root.zip(new_root));
+    old.rename_module_variables(declarations.renames());
+    let pairs = plan_functions(&mut plan, &mut old, &mut new, accepted, manual)?;
+    let old = &old;
+    plan.states = states::plan(old, &new, &pairs, accepted);
+    plan_conversion(&mut plan, old.worker, new.worker, migrate);
+    let renames = reversal::plan(&mut plan, &unrenamed, via, &new, &renames);
+    plan.classes = classes::plan(&unrenamed, &new, &plan, &renames);
+    let lines = manual.iter().filter(|pair| pair.pairs_lines());
+    plan.checks = Some(Checks {
+        lines: lines
+            .map(|pair| (pair.old.clone(), pair.new.clone()))
+            .collect(),
+        renames,
+        ..plan_checks([&unrenamed, &new], &plan, accepted)
+    });
+    Ok(plan)
+}
+
+/// Plans the moves of closures and of suspended calls, and returns the pairs of functions.
+fn plan_functions(
+    plan: &mut TaskPlan,
+    old: &mut Script<'_>,
+    new: &mut Script<'_>,
+    accepted: AcceptedRisks,
+    manual: &[ManualPair],
+) -> Result<BTreeMap<u32, u32>, PlanError> {
     let outlines = [&Outline::of(old.unit), &Outline::of(new.unit)];
-    let pairs = functions::pair([old, &new], outlines, manual);
+    let mut pairs = functions::pair([&*old, &*new], outlines, &plan.links, manual);
+    let doubts = matching::renamed_locals(old, new, &pairs);
+    let old = &*old;
+    let new = &*new;
+    // Closures are recognised by their names and code, which have the names of variables.
+    if old.has_renamed_locals() {
+        pairs = functions::pair([old, new], outlines, &plan.links, manual);
+    }
     let frames = FramePlanner {
         old,
-        new: &new,
+        new,
         accepted,
         manual,
         main: plan.main,
+        doubts: &doubts,
     };
     plan.functions = vec![FunctionMove::Missing; old.unit.code.functions.len()];
     for (&from, &to) in pairs.iter().filter(|(from, _)| !old.is_unreachable(**from)) {
-        let function = captures::plan([old, &new], outlines, (from, to), plan.main.and(new.main()));
+        let function = captures::plan([old, new], outlines, (from, to), plan.main.and(new.main()));
         if !matches!(function, FunctionMove::Same(_)) && !old.is_of_other_worker(from) {
             let moves = frames.plan(from, to)?.into_iter();
             plan.frames
@@ -112,19 +158,8 @@ pub(crate) fn plan(
         }
         plan.functions[from as usize] = function;
     }
-    plan.states = states::plan(old, &new, &pairs, accepted);
-    plan_conversion(&mut plan, old.worker, new.worker, migrate);
-    let converted = root.filter(|_| plan.conversion.is_some());
-    plan.classes = classes::plan(&unrenamed, &new, &plan.links, &renames, converted);
-    let lines = manual.iter().filter(|pair| pair.pairs_lines());
-    plan.checks = Some(Checks {
-        lines: lines
-            .map(|pair| (pair.old.clone(), pair.new.clone()))
-            .collect(),
-        renames: renames.clone(),
-        ..plan_checks([&unrenamed, &new], &plan, accepted)
-    });
-    Ok(plan)
+    reversal::plan_variables(plan, &frames)?;
+    Ok(pairs)
 }
 
 fn plan_checks([old, new]: [&Script<'_>; 2], plan: &TaskPlan, accepted: AcceptedRisks) -> Checks {
@@ -218,6 +253,7 @@ pub(crate) struct MovedTasks {
     pub(crate) is_converted: bool,
     /// The module values that the run had modified and that are initialised again.
     pub(crate) reset: Vec<String>,
+    pub(crate) fields: Vec<Difference>,
 }
 
 /// Returns the error for a plan that does not fit the run to which it is applied.
@@ -236,8 +272,10 @@ pub(crate) fn migrate(
     let [(old, _), (new, definition)] = sides;
     let units = Unit::of(old).zip(Unit::of(new)).ok_or_else(foreign_plan)?;
     handlers::check_concurrency(tasks, definition)?;
-    let mut heap = relink::relink(units, plan, tasks)?;
+    let mut heap = reversal::relink(sides, units, plan, tasks, context)?;
     let mut used = complete::complete(units.1, plan, &mut heap, core, replayed, context)?;
+    let fields = reversal::finish(sides, units, &mut heap);
+    used.instructions += heap.instructions;
     heap.collect(units.1)?;
     let moved = Tasks {
         base: Arc::clone(new.code().shared_base()),
@@ -263,5 +301,6 @@ pub(crate) fn migrate(
         used,
         is_converted: heap.is_converted,
         reset: heap.reset,
+        fields,
     })
 }

@@ -1,12 +1,13 @@
 //! [`TaskPlan`]: the decisions of a migration. Plans are stored in the log, so fields and variants are only appended.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::migration::{AcceptedRisks, Blocker};
 use js::data::Data;
 use js::data::value::HeapId;
+use js::image::Key;
 
 /// The hidden field that marks the objects that have a class's private methods.
 pub(super) const BRAND: &str = "#instance brand";
@@ -33,6 +34,38 @@ pub(crate) struct TaskPlan {
     /// `None` in plans from before semantics version 5, which apply to every run. It is encoded after the plan.
     #[serde(skip)]
     pub(crate) checks: Option<Checks>,
+    /// Present in a move to earlier code. It is encoded after `checks`.
+    #[serde(skip)]
+    pub(crate) reversal: Option<Reversal>,
+}
+
+/// The decisions of a move to earlier code. Its functions and slots belong to the program that runs leave.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Reversal {
+    pub(super) revert: Option<Revert>,
+    /// The `revert` functions of each state in the order of their calls, by its position in [`TaskPlan::states`].
+    pub(super) states: Vec<(u32, Vec<Converter>)>,
+    pub(super) variables: Vec<AddedVariables>,
+    /// The fields of the worker's class that are known to have replaced no other.
+    pub(super) added: BTreeSet<String>,
+}
+
+/// The conversion of the worker's object to an earlier version.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Revert {
+    pub(super) function: HeapId,
+    pub(super) version: u32,
+    /// The fields before the conversion.
+    pub(super) fields: Vec<Field>,
+}
+
+/// The variables that are set aside at a wait.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct AddedVariables {
+    pub(super) wait: (u32, u32),
+    pub(super) slots: Vec<(u16, String)>,
+    /// The reason why a run could not move otherwise.
+    pub(super) blocker: Blocker,
 }
 
 /// The conditions under which a run may follow the plan.
@@ -168,6 +201,8 @@ pub(super) enum Source {
     Outbox,
     /// A new variable whose value only a replay can give.
     Replayed,
+    /// A new variable, with the instructions of its initialiser.
+    Computed(std::ops::Range<u32>),
 }
 
 /// A step that one side of a wait has gained or lost. Only the logged plans of semantics version 4 have these.
@@ -220,12 +255,19 @@ pub(super) struct StateMove {
     pub(super) change: Result<(u32, Option<Converter>), Blocker>,
 }
 
-/// The `migrate` function of a state.
+/// A `migrate` or `revert` function of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum Converter {
     /// A function without captures.
     Function(u32),
     Node(HeapId),
+}
+
+impl Field {
+    pub(super) fn key(&self) -> Key {
+        self.private_name
+            .map_or_else(|| Key::from(self.name.as_str()), Key::symbol)
+    }
 }
 
 impl ClassMove {
@@ -245,6 +287,24 @@ impl TaskPlan {
         }
     }
 
+    /// Removes the reversal, which nodes of earlier releases would ignore, and blocks the runs that need it.
+    pub(crate) fn remove_reversal(&mut self) {
+        if self.reverts() {
+            let reason = "`revert` cannot run until all nodes are upgraded";
+            self.refusal = Some(Blocker::Failed(reason.to_owned()));
+        }
+        for added in self.reversal.take().into_iter().flat_map(|it| it.variables) {
+            if let Some((_, frame)) = self.frames.iter_mut().find(|(wait, _)| *wait == added.wait) {
+                *frame = Err(added.blocker);
+            }
+        }
+    }
+
+    /// Returns whether `revert` converts the worker's object.
+    pub(super) fn reverts(&self) -> bool {
+        self.reversal.as_ref().is_some_and(|it| it.revert.is_some())
+    }
+
     pub(super) fn all_accepted(&self) -> AcceptedRisks {
         self.checks
             .as_ref()
@@ -259,7 +319,9 @@ impl TaskPlan {
 
     /// Returns whether the version or the declared shape of one of a run's states has changed.
     pub(super) fn converts(&self, tasks: &crate::tasks::Tasks) -> bool {
-        self.conversion.is_some() || !(self.states.is_empty() || tasks.table().states.is_empty())
+        self.conversion.is_some()
+            || self.reverts()
+            || !(self.states.is_empty() || tasks.table().states.is_empty())
     }
 
     pub(super) fn link(&self, id: HeapId) -> Link {

@@ -17,12 +17,12 @@ use js::data::Data;
 /// A function at one of its waits.
 #[derive(Clone, Copy)]
 pub(super) struct Place<'a> {
-    script: &'a Script<'a>,
-    index: u32,
-    function: &'a Function,
-    details: &'a Details,
-    flow: &'a Flow<'a>,
-    at: u32,
+    pub(super) script: &'a Script<'a>,
+    pub(super) index: u32,
+    pub(super) function: &'a Function,
+    pub(super) details: &'a Details,
+    pub(super) flow: &'a Flow<'a>,
+    pub(super) at: u32,
 }
 
 /// The purpose of a slot that has no name.
@@ -53,7 +53,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    fn body(&self) -> &'a Body {
+    pub(super) fn body(&self) -> &'a Body {
         self.script.body(self.index)
     }
 
@@ -65,12 +65,12 @@ impl<'a> Place<'a> {
     }
 
     /// Returns the variables in scope with their names, outermost first.
-    fn variables(&self) -> Vec<(String, &'a Variable)> {
+    pub(super) fn variables(&self) -> Vec<(String, &'a Variable)> {
         let variables = self
             .slots()
             .filter_map(|slot| variable_at(self.details, slot, self.at));
         variables
-            .map(|variable| (self.script.name(variable.name), variable))
+            .map(|variable| (self.script.name_in(self.index, variable.name), variable))
             .collect()
     }
 
@@ -80,24 +80,24 @@ impl<'a> Place<'a> {
     }
 
     /// Returns the initialiser of a variable if it precedes the wait.
-    fn initialiser(&self, variable: &Variable) -> Option<&'a Term> {
+    pub(super) fn initialiser(&self, variable: &Variable) -> Option<&'a Term> {
         let first = self.body().writes_to(variable).next();
         first
             .filter(|(at, _)| *at < self.at)
             .map(|(_, term)| &**term)
     }
 
-    fn has_value(&self, variable: &Variable) -> bool {
+    pub(super) fn has_value(&self, variable: &Variable) -> bool {
         self.is_parameter(variable) || self.initialiser(variable).is_some()
     }
 
     /// Returns whether a variable is declared with `let` or `const`, and so is uninitialised at first.
-    fn is_lexical(&self, variable: &Variable) -> bool {
+    pub(super) fn is_lexical(&self, variable: &Variable) -> bool {
         let first = self.function.instructions.get(variable.start as usize);
         matches!(first, Some(Instruction::ClearSlot(slot) | Instruction::ClearCell(slot)) if *slot == variable.slot)
     }
 
-    fn is_needed(&self, variable: &Variable) -> bool {
+    pub(super) fn is_needed(&self, variable: &Variable) -> bool {
         variable.is_shared || self.flow.is_live(variable.slot, self.at)
     }
 
@@ -131,7 +131,9 @@ impl<'a> Place<'a> {
     fn initial(&self, variable: &Variable, is_main: bool) -> Option<Source> {
         let constant = |variable| self.script.constant(variable);
         let Some(term) = self.initialiser(variable) else {
-            return (is_main && variable.slot == 0).then_some(Source::Itself);
+            // The first parameter of a workflow is its input.
+            let takes_self = is_main && !self.script.unit.program.edition().has_workflows();
+            return (takes_self && variable.slot == 0).then_some(Source::Itself);
         };
         match &term.kind {
             _ if self.is_parameter(variable) => None,
@@ -156,7 +158,7 @@ impl<'a> Place<'a> {
     }
 
     /// Returns whether a variable accumulates data, which would be lost without it.
-    fn is_stateful(&self, name: &str, variable: &Variable) -> bool {
+    pub(super) fn is_stateful(&self, name: &str, variable: &Variable) -> bool {
         let is_reassigned = self.body().writes_to(variable).nth(1).is_some()
             || (variable.is_shared && is_assigned(self.script, self.index, name));
         self.has_value(variable)

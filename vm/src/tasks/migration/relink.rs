@@ -37,6 +37,10 @@ pub(super) struct Heap<'p> {
     pub(super) states: Vec<(usize, &'p StateMove)>,
     pub(super) reset: Vec<String>,
     pub(super) is_converted: bool,
+    /// The cost of the work that `complete` does not count.
+    pub(super) instructions: u64,
+    /// The placeholder for each old base node that has no counterpart.
+    pub(super) placeholders: BTreeMap<u32, HeapId>,
     /// The reason for each placeholder, whose `word` is one more than its position here.
     blockers: Vec<Blocker>,
 }
@@ -50,6 +54,13 @@ pub(super) struct Instance<'p> {
 }
 
 impl Heap<'_> {
+    /// Returns a node that blocks the migration if it stays reachable.
+    pub(super) fn placeholder(&mut self, blocker: Blocker) -> HeapNode {
+        self.blockers.push(blocker);
+        HeapNode::internal(Class::Proxy, [Slot::Null, Slot::Null])
+            .with_word(self.blockers.len() as u32)
+    }
+
     /// Removes the unreachable nodes, and fails if a placeholder remains.
     pub(super) fn collect(&mut self, new: Unit<'_>) -> Result<(), Blocker> {
         let mut roots = self.table.roots();
@@ -82,6 +93,8 @@ pub(super) fn relink<'p>(
         states: Vec::new(),
         reset: Vec::new(),
         is_converted: false,
+        instructions: 0,
+        placeholders: BTreeMap::new(),
         blockers: Vec::new(),
     };
     let mut relinker = Relinker {
@@ -91,7 +104,6 @@ pub(super) fn relink<'p>(
         image: &image,
         heap,
         added: Vec::new(),
-        placeholders: BTreeMap::new(),
         shifts: Vec::new(),
     };
     let mut nodes = Vec::with_capacity(image.node_count());
@@ -99,7 +111,7 @@ pub(super) fn relink<'p>(
         nodes.push(match relinker.node(HeapId::new(index, false), node) {
             Ok(node) => node,
             Err(blocker) if node.class == Class::AsyncCall => return Err(blocker),
-            Err(blocker) => relinker.placeholder(blocker),
+            Err(blocker) => relinker.heap.placeholder(blocker),
         });
     }
     check_order(&relinker.shifts)?;
@@ -131,8 +143,6 @@ struct Relinker<'a, 'p> {
     heap: Heap<'p>,
     /// The nodes that follow the run's own.
     added: Vec<HeapNode>,
-    /// The placeholder for each old base node that has no counterpart.
-    placeholders: BTreeMap<u32, HeapId>,
     shifts: Vec<&'p Shift>,
 }
 
@@ -151,12 +161,6 @@ impl<'a, 'p> Relinker<'a, 'p> {
         HeapId::new(index as u32, is_marked)
     }
 
-    fn placeholder(&mut self, blocker: Blocker) -> HeapNode {
-        self.heap.blockers.push(blocker);
-        HeapNode::internal(Class::Proxy, [Slot::Null, Slot::Null])
-            .with_word(self.heap.blockers.len() as u32)
-    }
-
     fn id(&mut self, id: HeapId) -> HeapId {
         if let Some(own) = id.index().checked_sub(self.old.base.nodes.len() as u32) {
             return HeapId::new(self.new.base.nodes.len() as u32 + own, id.is_marked());
@@ -165,13 +169,15 @@ impl<'a, 'p> Relinker<'a, 'p> {
             .plan
             .link(id)
             .target()
-            .or_else(|| self.placeholders.get(&id.index()).copied())
+            .or_else(|| self.heap.placeholders.get(&id.index()).copied())
         {
             return known;
         }
-        let node = self.placeholder(Blocker::Reference(self.old.describe_node(id.index())));
+        let node = self
+            .heap
+            .placeholder(Blocker::Reference(self.old.describe_node(id.index())));
         let placeholder = self.add(node, id.is_marked());
-        self.placeholders.insert(id.index(), placeholder);
+        self.heap.placeholders.insert(id.index(), placeholder);
         placeholder
     }
 

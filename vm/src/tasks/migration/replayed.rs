@@ -34,6 +34,7 @@ pub(super) fn value_of(
             Some(initial)
         }
         Source::Replayed => None,
+        Source::Computed(_) if replayed.is_some() => None,
         _ => return Ok(None),
     };
     let details = unit.function(frame.function).map(|(_, details)| details);

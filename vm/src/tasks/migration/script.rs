@@ -1,16 +1,18 @@
 //! [`Script`]: one side of a migration, with its functions analysed, and the names by which reports refer to them.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bodies::{Body, Renames, StepKind, key};
+use super::bodies::{Body, Renames, key};
+use super::terms::{Kind, Term};
 use crate::commands::instruction;
 use crate::commands::instruction::OperandIndex;
 use crate::program::{Program, WorkerDefinition};
 use crate::tasks::Tasks;
 use crate::tasks::inspect::module_of;
 use crate::tasks::table::Location;
-use js::bytecode::standard::{Details, FileOrigin, Standard, Statement};
-use js::bytecode::{Code, Function, Instruction};
+use js::bytecode::standard::{Details, FileOrigin, Standard, Statement, Variable};
+use js::bytecode::{Code, Function, Instruction, verify};
 use js::data::value::HeapId;
 use js::data::{Capture, Data};
 use js::image::layout::coroutine;
@@ -49,6 +51,26 @@ impl<'a> Unit<'a> {
         &self,
     ) -> impl Iterator<Item = (u32, (&'a Function, &'a Details))> + use<'a> {
         (0..).zip(self.code.functions.iter().zip(&self.standard.functions))
+    }
+
+    /// Returns the function and the reachable instruction that create each closure outside packages.
+    fn creators(&self) -> BTreeMap<u32, (u32, u32)> {
+        let mut creators = BTreeMap::new();
+        for (index, (function, details)) in self.functions() {
+            let code = &function.instructions;
+            if details.origin == FileOrigin::Package
+                || !code.iter().any(|it| matches!(it, Instruction::Closure(_)))
+            {
+                continue;
+            }
+            let heights = verify::heights(self.code, index).unwrap_or_default();
+            for (at, pair) in (0..).zip(code.iter().zip(&heights)) {
+                if let (Instruction::Closure(inner), Some(_)) = pair {
+                    creators.insert(*inner, (index, at));
+                }
+            }
+        }
+        creators
     }
 
     /// Returns the name of the package that defines a function.
@@ -138,6 +160,13 @@ impl<'a> Unit<'a> {
         in_api.unwrap_or(name)
     }
 
+    /// Returns the name of the file that declares a module variable.
+    pub(super) fn file_of(&self, variable: u32) -> &'a str {
+        let declared = self.standard.variables.get(variable as usize);
+        let file = declared.and_then(|it| self.code.sources.file(it.file as usize));
+        file.map_or("", |(source, _)| source.name.as_str())
+    }
+
     /// Returns whether the code at an offset belongs to the runtime of steps. Each release of it accepts the records of
     /// earlier ones, so a change to it is no change to the program, and resets none of its state.
     pub(super) fn is_step_runtime(&self, offset: u32) -> bool {
@@ -224,12 +253,16 @@ impl<'a> Unit<'a> {
     }
 }
 
+#[derive(Clone)]
 pub(super) struct Script<'a> {
     pub(super) unit: Unit<'a>,
     pub(super) worker: &'a WorkerDefinition,
-    /// The analysis of each function. It is empty in packages.
-    bodies: Vec<Body>,
+    /// The analysis of each function. It is empty in packages, and made on demand in the runtime.
+    bodies: Vec<OnceCell<Body>>,
     renames: &'a Renames,
+    /// The new names of module variables, and of the variables that each function declares.
+    module_renames: Renames,
+    local_renames: BTreeMap<u32, Renames>,
     /// The module variables that a function assigns.
     assigned: BTreeSet<u32>,
     creators: BTreeMap<u32, (u32, u32)>,
@@ -242,13 +275,6 @@ impl<'a> Script<'a> {
         renames: &'a Renames,
     ) -> Option<Script<'a>> {
         let unit = Unit::of(program)?;
-        let mut bodies = Vec::new();
-        for (index, parts) in unit.functions() {
-            bodies.push(match parts.1.origin {
-                FileOrigin::Package => Body::default(),
-                _ => Body::of(unit.code, index, parts, &bodies, renames),
-            });
-        }
         let instructions = unit
             .code
             .functions
@@ -258,27 +284,52 @@ impl<'a> Script<'a> {
             Instruction::SetModule(variable) => Some(*variable),
             _ => None,
         });
-        let mut creators = BTreeMap::new();
-        for (index, body) in (0..).zip(&bodies) {
-            for step in &body.steps {
-                if let StepKind::Closure(inner) = step.kind {
-                    creators.insert(inner, (index, step.at));
-                }
-            }
-        }
-        Some(Script {
+        let script = Script {
             unit,
             worker,
-            bodies,
-            creators,
+            bodies: vec![OnceCell::new(); unit.code.functions.len()],
+            creators: unit.creators(),
             renames,
+            module_renames: Renames::new(),
+            local_renames: BTreeMap::new(),
             assigned: assigned.collect(),
             empty: Body::default(),
-        })
+        };
+        // A hash includes those of inner functions, so it must not depend on whether a rename precedes its first use.
+        for (index, (_, details)) in unit.functions().skip(1) {
+            if details.origin == FileOrigin::Script {
+                script.body(index);
+            }
+        }
+        Some(script)
     }
 
     pub(super) fn body(&self, function: u32) -> &Body {
-        self.bodies.get(function as usize).unwrap_or(&self.empty)
+        match self.bodies.get(function as usize) {
+            Some(body) => body.get_or_init(|| self.read(function, &Renames::new())),
+            None => &self.empty,
+        }
+    }
+
+    fn read(&self, function: u32, variables: &Renames) -> Body {
+        let hash_of = |inner: u32| {
+            if inner < function {
+                self.body(inner).hash
+            } else {
+                0
+            }
+        };
+        match self.unit.function(function) {
+            Some(parts) if parts.1.origin != FileOrigin::Package => Body::of(
+                self.unit.code,
+                function,
+                parts,
+                &hash_of,
+                self.renames,
+                variables,
+            ),
+            _ => Body::default(),
+        }
     }
 
     /// Returns the function that creates closures of another, and the instruction that does.
@@ -296,6 +347,132 @@ impl<'a> Script<'a> {
     pub(super) fn name(&self, name: u32) -> String {
         let name = key(self.unit.code, name);
         self.renames.get(&name).cloned().unwrap_or(name)
+    }
+
+    /// Like `name`, for a variable that a function declares or captures, whose rename may have been recognised.
+    pub(super) fn name_in(&self, function: u32, name: u32) -> String {
+        let name = key(self.unit.code, name);
+        let declared = self.renames.get(&name).cloned();
+        declared
+            .or_else(|| self.renames_in(function).remove(&name))
+            .unwrap_or(name)
+    }
+
+    /// Returns the name under which the new program knows a module variable.
+    pub(super) fn module_name(&self, variable: u32) -> String {
+        let name = self.unit.code.variable_name(variable).to_string();
+        self.module_renames.get(&name).cloned().unwrap_or(name)
+    }
+
+    /// Returns the name under which the new program knows a function, which may be that of its variable.
+    pub(super) fn function_name(&self, function: u32) -> Option<String> {
+        let name = self.unit.function(function)?.0.name.to_string();
+        let renamed = self
+            .creator(function)
+            .and_then(|(outer, _)| self.local_renames.get(&outer)?.get(&name));
+        Some(renamed.cloned().unwrap_or(name))
+    }
+
+    /// Returns the recognised renames of the variables that a function can see.
+    fn renames_in(&self, function: u32) -> Renames {
+        let Some((_, details)) = self
+            .unit
+            .function(function)
+            .filter(|(_, it)| it.origin == FileOrigin::Script)
+        else {
+            return Renames::new();
+        };
+        let outer = self
+            .creator(function)
+            .filter(|(outer, _)| *outer > function);
+        let mut all = outer
+            .map(|(outer, _)| self.renames_in(outer))
+            .unwrap_or_default();
+        all.retain(|name, _| {
+            details
+                .captures
+                .iter()
+                .any(|it| key(self.unit.code, *it) == *name)
+        });
+        all.extend(self.module_renames.clone());
+        all.extend(
+            self.local_renames
+                .get(&function)
+                .cloned()
+                .unwrap_or_default(),
+        );
+        all
+    }
+
+    pub(super) fn rename_module_variables(&mut self, renames: Renames) {
+        if !renames.is_empty() {
+            self.module_renames = renames;
+            let own = self
+                .unit
+                .functions()
+                .filter(|(_, (_, it))| it.origin == FileOrigin::Script);
+            own.for_each(|(function, _)| self.analyse(function));
+        }
+    }
+
+    /// Replaces the renames of the variables that a function declares.
+    pub(super) fn rename_locals(&mut self, function: u32, renames: Renames) {
+        self.local_renames.insert(function, renames);
+        for inner in 0..=function {
+            if self.is_within(inner, function) {
+                self.analyse(inner);
+            }
+        }
+    }
+
+    pub(super) fn has_renamed_locals(&self) -> bool {
+        self.local_renames.values().any(|it| !it.is_empty())
+    }
+
+    fn analyse(&mut self, function: u32) {
+        let body = self.read(function, &self.renames_in(function));
+        if let Some(cell) = self.bodies.get_mut(function as usize) {
+            *cell = OnceCell::from(body);
+        }
+    }
+
+    pub(super) fn variables_named(&self, function: u32, name: &str) -> Vec<&'a Variable> {
+        let all = self
+            .unit
+            .function(function)
+            .into_iter()
+            .flat_map(|(_, it)| &it.variables);
+        all.filter(|it| self.name_in(function, it.name) == name)
+            .collect()
+    }
+
+    pub(super) fn captures(&self, function: u32, name: &str) -> bool {
+        let mut all = self
+            .unit
+            .function(function)
+            .into_iter()
+            .flat_map(|(_, it)| &it.captures);
+        all.any(|it| self.name_in(function, *it) == name)
+    }
+
+    /// Iterates over the instructions at which a function awaits `upgrade()`.
+    pub(super) fn upgrades(&self, function: u32) -> impl Iterator<Item = u32> {
+        let waits = self.body(function).waits();
+        waits
+            .filter(move |wait| self.is_upgrade(&wait.term))
+            .map(|wait| wait.at)
+    }
+
+    fn is_upgrade(&self, term: &Term) -> bool {
+        let Kind::Call(callee, _) = &term.kind else {
+            return false;
+        };
+        let (holder, name) = match &callee.kind {
+            Kind::Member(namespace, name) => (namespace, name),
+            _ => (callee, &callee.label),
+        };
+        name == "upgrade"
+            && matches!(holder.kind, Kind::Module(at) if self.unit.file_of(at).starts_with("troupe:"))
     }
 
     /// Returns the worker's function or constructor.

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::bodies::variable_at;
+use super::bodies::{token, variable_at};
+use super::matching::{converts_from, unknown_version};
 use super::plan::{Converter, StateMove};
 use super::script::Script;
 use super::terms::{Kind, Term};
 use crate::protocol::migration::{AcceptedRisks, Blocker};
+use js::bytecode::Instruction;
 use js::data::Data;
 
 /// The arguments of a call of `state`. An option is `None` if it is computed at run time.
@@ -48,7 +50,15 @@ struct Site<'a> {
 
 fn sites<'a>(script: &'a Script<'a>) -> Vec<Site<'a>> {
     let mut sites = Vec::new();
-    for (function, (_, details)) in script.unit.functions() {
+    let loads_state = |it: &Instruction| {
+        matches!(it, Instruction::Ambient(_) | Instruction::GetModule(_))
+            && token(script.unit.code, *it) == "state"
+    };
+    for (function, (code, details)) in script.unit.functions() {
+        // This avoids the analysis of the runtime.
+        if !code.instructions.iter().any(loads_state) {
+            continue;
+        }
         let body = script.body(function);
         for step in body
             .steps
@@ -103,7 +113,7 @@ pub(super) fn plan<'a>(
             None => format!("the state at {}", site.line),
         };
         let change = change(
-            new,
+            [old, new],
             &site.declaration,
             &other.declaration,
             description,
@@ -126,7 +136,7 @@ pub(super) fn plan<'a>(
 
 /// Returns the new version and the function that converts to it, or `None` if the state stays as it is.
 fn change(
-    script: &Script<'_>,
+    [old_script, script]: [&Script<'_>; 2],
     old: &Declaration<'_>,
     new: &Declaration<'_>,
     state: String,
@@ -153,6 +163,9 @@ fn change(
             Err(Blocker::Shape(state))
         };
     }
+    if reverts_to(old_script, old, is).is_some() {
+        return Ok(Some((is, None)));
+    }
     let migrate = new.options.and_then(|options| options.property("migrate"));
     let Some(migrate) = migrate.filter(|_| is > was || !accepted.back) else {
         return if is > was || accepted.shape {
@@ -161,7 +174,23 @@ fn change(
             Err(Blocker::LaterVersion(state))
         };
     };
-    let converter = match migrate.kind {
+    let converter = converter(script, migrate)
+        .ok_or_else(|| unsupported("has a `migrate` function that uses local variables"))?;
+    let function = match converter {
+        Converter::Function(function) => Some(function),
+        Converter::Node(id) => script.unit.function_of(id),
+    };
+    if script.unit.program.edition().has_workflows()
+        && !accepted.shape
+        && function.is_some_and(|it| !converts_from(script.unit, it, was, is))
+    {
+        return Err(unknown_version(&state, was, is));
+    }
+    Ok(Some((is, Some(converter))))
+}
+
+fn converter(script: &Script<'_>, function: &Term) -> Option<Converter> {
+    match function.kind {
         Kind::Function(index) => script
             .unit
             .function(index)
@@ -173,8 +202,33 @@ fn change(
             .and_then(|value| value.as_node())
             .map(Converter::Node),
         _ => None,
-    };
-    let converter = converter
-        .ok_or_else(|| unsupported("has a `migrate` function that uses local variables"))?;
-    Ok(Some((is, Some(converter))))
+    }
+}
+
+/// Returns the functions that convert a state to the earlier version `to`, in the order of their calls.
+fn reverts_to(script: &Script<'_>, state: &Declaration<'_>, to: u32) -> Option<Vec<Converter>> {
+    let functions = state.options?.property("revert")?;
+    let from = state.version.filter(|from| to < *from)?;
+    (to..from)
+        .rev()
+        .map(|version| converter(script, functions.property(&version.to_string())?))
+        .collect()
+}
+
+/// Returns the `revert` functions of the states that move to an earlier version, by their position in `moves`.
+pub(super) fn reverts<'a>(old: &'a Script<'a>, moves: &[StateMove]) -> Vec<(u32, Vec<Converter>)> {
+    let reverts = (0..).zip(moves).filter_map(|(at, state)| {
+        let (to, _) = state.change.as_ref().ok()?;
+        let site = sites(old).into_iter().find(|site| {
+            let variable = site
+                .variable
+                .as_ref()
+                .map(|(slot, _)| (site.function, *slot));
+            variable == state.variable
+                && site.declaration.version == state.version
+                && site.declaration.name.clone().flatten() == state.name
+        })?;
+        Some((at, reverts_to(old, &site.declaration, *to)?))
+    });
+    reverts.collect()
 }

@@ -10,13 +10,14 @@ use crate::tasks::table::Cancellation;
 use js::codes::CANCELLED;
 use js::data::value::{HeapId, Value};
 use js::error::{ScriptError, Trap};
-use js::image::Class;
 use js::image::layout::{coroutine, scope, wait};
+use js::image::{Class, Intrinsic};
 use js::machine::standard::Event;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Handles a request to cancel the instance.
     pub(super) fn cancel_self(&mut self) -> Result<(), Trap> {
+        self.report_cancelled_methods();
         if self.setting.class.is_some()
             && self.edition().keeps_fields_on_cancel()
             && !self.setting.is_workflow()
@@ -238,6 +239,9 @@ impl<'p> Scheduler<'_, 'p> {
         if let Some(call) = suspended.iter().rfind(is_detached) {
             return Ok(Some(Step::Interrupt { call: *call, error }));
         }
+        if is_busy && let Some(step) = self.report_stuck_undos(scope)? {
+            return Ok(Some(step));
+        }
         self.changes.table.cancellations.remove(at);
         self.machine.settle(promise, Ok(Value::Undefined))?;
         // A handler may have returned a promise that belongs to other work.
@@ -252,6 +256,21 @@ impl<'p> Scheduler<'_, 'p> {
                 None => Step::Continue,
             },
         ))
+    }
+
+    /// Lets the runtime ask an operator before a run or a handler ends without its remaining undos.
+    fn report_stuck_undos(&mut self, scope: Option<HeapId>) -> Result<Option<Step<'p>>, Trap> {
+        if !self.machine.semantics.resends_requests()
+            || !self.edition().records_steps()
+            || self.changes.has_reported_stuck
+            || scope.is_some_and(|id| self.machine.node(id).word != scope::HANDLER)
+            || self.can_wake()
+            || (self.machine.get(Intrinsic::Runtime.id(), "stuck")?).is_undefined()
+        {
+            return Ok(None);
+        }
+        self.changes.has_reported_stuck = true;
+        self.runtime_callback("stuck").map(Some)
     }
 
     /// Returns whether an input can still continue work within a scope.

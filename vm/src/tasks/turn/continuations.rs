@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 
 use super::{Abort, Scheduler, Setting, Step};
-use crate::protocol::{End, Input};
+use crate::protocol::{End, Input, reserved};
 use crate::tasks::table::Timer;
 use js::data::Data;
 use js::data::value::HeapId;
@@ -50,6 +50,11 @@ fn is_large_reply(input: &Input) -> bool {
     matches!(input, Input::Reply { body, .. } if body.shape().byte_count >= LARGE_REPLY_BYTES)
 }
 
+fn is_decision(setting: &Setting<'_>, input: &Input) -> bool {
+    matches!(input, Input::Message { sender: Some(from), .. } if from.name == reserved::OPERATOR)
+        && setting.context.semantics.decides_in_divided_turns()
+}
+
 impl Backlog {
     /// A turn that begins with a message is never divided, because its failure must be able to reject that message.
     #[inline]
@@ -58,7 +63,7 @@ impl Backlog {
         let root = tasks.node(tasks.root)?;
         let divides = setting.context.semantics.divides_turns();
         let has_streamed = root.has(Flags::HAS_STREAMED) || divides && has_chunks(input);
-        let is_message = matches!(input, Input::Message { .. });
+        let is_message = matches!(input, Input::Message { .. }) && !is_decision(setting, input);
         let has_large_data = divides
             && !is_message
             && (tasks.image.stored_bytes() >= LARGE_STATE_BYTES || is_large_reply(input));
@@ -109,6 +114,8 @@ impl<'p> Scheduler<'_, 'p> {
         let mut held = self.resume_jobs(terms)?;
         let is_progress = |id: &HeapId| self.machine.node(*id).word == IS_PROGRESS;
         let is_next = match input {
+            // A deferred decision would find the run suspended again.
+            _ if is_decision(self.setting, &input) => true,
             Input::Message { .. } if self.machine.has_jobs() || !held.iter().all(is_progress) => {
                 return Err(Abort::Deferred);
             }

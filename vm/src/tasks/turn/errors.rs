@@ -1,6 +1,7 @@
 //! Creates the errors with which waits reject, and converts errors to and from replies.
 
 use super::Scheduler;
+use crate::protocol::ErrorOrigin;
 use js::codes;
 use js::data::value::{HeapId, Value};
 use js::data::{Data, ErrorData, ErrorKind, PropertyTable};
@@ -58,8 +59,7 @@ impl<'p> Scheduler<'_, 'p> {
             Some(Data::Error(thrown)) => Some(thrown.properties()),
             _ => None,
         };
-        for (name, value) in failure
-            .properties()
+        for (name, value) in ErrorOrigin::own_fields(failure)
             .iter()
             .chain(thrown.into_iter().flat_map(PropertyTable::iter))
         {
@@ -70,9 +70,19 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Converts a thrown value to the reply that reports it: its `name`, its `message` and its own properties. `value`
     /// holds them again, as in the failure of a tree, and tells the caller that the outcome is definite.
-    pub(super) fn error_reply(&mut self, thrown: &Value<'p>) -> Result<Data, Trap> {
+    pub(super) fn error_reply(
+        &mut self,
+        thrown: &Value<'p>,
+        is_rolled_back: bool,
+    ) -> Result<Data, Trap> {
         let copy = self.normalise(thrown);
         let uncaught = self.machine.uncaught(thrown);
+        let is_misuse = [
+            codes::BAD_ARGUMENT.code,
+            codes::BAD_OPTION.code,
+            codes::NO_HANDLER.code,
+        ]
+        .contains(&uncaught.code.as_str());
         let copy = match self.machine.caught(copy)? {
             Ok(copy) => copy,
             Err(_) => {
@@ -106,6 +116,16 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let plain = properties.get(&"value".into()).cloned().unwrap_or_default();
         properties.insert("value".into(), self.with_thrown(plain, thrown)?);
+        if self.accounts_for_methods() {
+            let origin = ErrorOrigin {
+                stack: uncaught.stack,
+                is_bug: is_misuse
+                    || self.machine.is_engine_error(thrown)
+                    || self.is_called_bug(thrown),
+                is_rolled_back,
+            };
+            origin.add_to(&mut properties);
+        }
         Data::error(ErrorKind::Error, properties).map_err(|_| self.machine.too_deep())
     }
 }

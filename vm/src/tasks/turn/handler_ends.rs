@@ -98,7 +98,7 @@ impl<'p> Scheduler<'_, 'p> {
             "the call was cancelled before its handler started",
         );
         self.set_property(error, "started", &Data::Boolean(false))?;
-        let reply = self.error_reply(&Value::Node(error))?;
+        let reply = self.error_reply(&Value::Node(error), true)?;
         self.emit(reply_effect(caller, reply))?;
         Ok(Step::Continue)
     }

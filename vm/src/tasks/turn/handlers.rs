@@ -2,7 +2,7 @@
 
 use super::{Abort, Scheduler, Step};
 use crate::commands::instruction::ClassOptions;
-use crate::protocol::{CallId, End, reserved};
+use crate::protocol::{CallId, End, FailedMessage, reserved};
 use crate::spans::{Operation, type_of};
 use crate::tasks::table::{Caller, Handler};
 use js::codes;
@@ -42,6 +42,8 @@ pub(super) struct Invocation<'p> {
     is_exclusive: bool,
     /// In edition 3, the message's property `schedule`. The runtime then checks the arguments and calls the method.
     schedule: Option<Value<'p>>,
+    /// The function of the runtime that does so.
+    entry_point: &'static str,
 }
 
 impl<'p> Invocation<'p> {
@@ -55,6 +57,7 @@ impl<'p> Invocation<'p> {
             message: None,
             is_exclusive: false,
             schedule: Some(Value::Undefined),
+            entry_point: "handle",
         }
     }
 
@@ -68,7 +71,7 @@ impl<'p> Invocation<'p> {
                     schedule,
                 ]);
                 all.extend_from_slice(&self.arguments);
-                return call_runtime(machine, "handle", &all);
+                return call_runtime(machine, self.entry_point, &all);
             }
             let method = machine.get(self.instance, self.name.clone())?;
             machine.call_with_receiver(&method, &Value::Node(self.instance), &self.arguments)
@@ -92,6 +95,7 @@ impl<'p> Scheduler<'_, 'p> {
         let table = &self.changes.table;
         // The shard answers a request for the result from the mailbox, once the run has ended.
         if table.ending.is_some()
+            || self.is_deleting()
             || (self.setting.is_workflow() && name.is_some_and(|name| *name == *reserved::RESULT))
             || (is_exclusive && table.handlers.iter().any(|handler| handler.is_exclusive))
         {
@@ -103,15 +107,7 @@ impl<'p> Scheduler<'_, 'p> {
         let scope = self.new_scope(scope::HANDLER)?;
         self.changes.handler_without_space = self.has_ledger().then_some(scope);
         self.changes.new_handler = Some(scope);
-        let mut arguments = smallvec::SmallVec::new();
-        if let Some(Data::Array(given)) = body.property("args") {
-            for argument in given.items() {
-                arguments.push(self.machine.thaw(argument)?);
-            }
-        } else {
-            arguments.push(self.machine.thaw(body)?);
-            self.attach_sender(&arguments[0], sender.as_ref(), None)?;
-        }
+        let arguments = self.arguments_of(body, sender.as_ref())?;
         let caller = match (
             call,
             sender.take_if(|_| call.is_some_and(|call| call.run != CallId::CLIENT.run)),
@@ -131,20 +127,85 @@ impl<'p> Scheduler<'_, 'p> {
             let error = self.no_handler(class, name)?;
             return Err(self.refusal("(unknown)", caller, &error)?);
         };
-        let schedule = (self.edition().has_workflows()).then(|| {
-            self.machine
-                .thaw(body.property("schedule").unwrap_or(&Data::Undefined))
-        });
+        let schedule = self.schedule_of(body, sender.as_ref())?;
         Ok(Step::Handle(Invocation {
-            schedule: schedule.transpose()?,
+            schedule,
             name: name.clone(),
             instance: self.changes.root,
             arguments,
             scope,
-            message: caller.is_none().then(|| (sender, body.clone())),
+            message: caller
+                .is_none()
+                .then(|| (sender, self.accept_one_way(body))),
+            entry_point: self.entry_point()?,
             caller,
             is_exclusive,
         }))
+    }
+
+    /// Returns the `args` of a message, or else the message itself as the only argument.
+    fn arguments_of(
+        &mut self,
+        body: &Data,
+        sender: Option<&Address>,
+    ) -> Result<smallvec::SmallVec<[Value<'p>; 4]>, Trap> {
+        let mut arguments = smallvec::SmallVec::new();
+        if let Some(Data::Array(given)) = body.property("args") {
+            for argument in given.items() {
+                arguments.push(self.machine.thaw(argument)?);
+            }
+        } else {
+            let own = self
+                .accounts_for_methods()
+                .then(|| reserved::without_progress(body));
+            arguments.push(self.machine.thaw(own.as_ref().unwrap_or(body))?);
+            self.attach_sender(&arguments[0], sender, None)?;
+        }
+        Ok(arguments)
+    }
+
+    /// Returns the property `schedule` in edition 3. A due time is not validated, so only the actor itself can send one.
+    fn schedule_of(
+        &mut self,
+        body: &Data,
+        sender: Option<&Address>,
+    ) -> Result<Option<Value<'p>>, Abort> {
+        if !self.edition().has_workflows() {
+            return Ok(None);
+        }
+        let is_trusted = sender == Some(&self.setting.core.identity.address)
+            || !self.setting.context.semantics.retries_due_times();
+        let tick = body.property("schedule").filter(|_| is_trusted);
+        Ok(Some(self.machine.thaw(tick.unwrap_or(&Data::Undefined))?))
+    }
+
+    /// Implements the operation `signature`.
+    pub(super) fn signature_of(&mut self, method: &str) -> Value<'p> {
+        let interface = self
+            .setting
+            .program
+            .interface(&self.setting.definition.name);
+        match interface.and_then(|it| it.method(method)) {
+            Some(signature) => self.machine.text(&**signature.text()),
+            None => Value::Undefined,
+        }
+    }
+
+    /// Implements the operation `formerMethods`: the names that a method has had, separated by spaces.
+    pub(super) fn former_methods(&mut self, method: &str) -> Value<'p> {
+        let mut names: Vec<&str> = Vec::new();
+        if let Some(own) = self
+            .setting
+            .program
+            .interface(&self.setting.definition.name)
+        {
+            let renames = own
+                .renames()
+                .filter(|(old, new)| *new == method && own.method(old).is_none());
+            names.extend(renames.map(|(old, _)| old));
+        }
+        let names = names.join(" ");
+        self.machine.text(names.as_str())
     }
 
     fn no_handler(&mut self, class: &ClassOptions, name: Option<&Text>) -> Result<Value<'p>, Trap> {
@@ -186,7 +247,7 @@ impl<'p> Scheduler<'_, 'p> {
         let note = self.failure_note(name, error, None);
         Ok(Abort::Refusal(Box::new((
             caller,
-            self.error_reply(error)?,
+            self.error_reply(error, true)?,
             note,
         ))))
     }
@@ -239,6 +300,9 @@ impl<'p> Scheduler<'_, 'p> {
             };
             outcome = settled;
         }
+        if let Some((sender, body)) = message.filter(|_| self.changes.methods.keeps_changes) {
+            self.keep_message(scope, sender, body);
+        }
         self.answer(&name, scope, caller, outcome)
     }
 
@@ -270,9 +334,13 @@ impl<'p> Scheduler<'_, 'p> {
             .new_handler
             .take_if(|new| *new == scope)
             .is_some();
+        let keeps_changes = self.changes.methods.keeps_changes
+            && outcome.is_err_and(|error| !self.machine.is_engine_error(&error));
+        let is_rolled_back = is_first_turn && !keeps_changes;
         let message = self.take_message(scope);
         let reply = match outcome {
             Ok(_) if caller.is_none() => {
+                self.confirm_deletion(scope);
                 self.end_span(Some(scope), None);
                 return Ok(());
             }
@@ -282,27 +350,22 @@ impl<'p> Scheduler<'_, 'p> {
             }
             Err(error) => Err(error),
         };
+        if reply.is_ok() || (is_first_turn && keeps_changes) {
+            self.confirm_deletion(scope);
+        }
         self.end_span(Some(scope), reply.as_ref().err());
-        if let (Err(error), false) = (&reply, is_first_turn) {
-            // In edition 3, the runtime has decided that the caller should get this error.
-            if self.edition().has_workflows() {
-                self.changes.answered_error = error.as_node();
-            } else {
-                self.check_bug(error)?;
-            }
-            self.report_committed_saga(Some(scope));
-            let note = self.failure_note(&name.to_string(), error, message);
-            self.changes.notes.extend(note);
+        if let (Err(error), false) = (&reply, is_rolled_back) {
+            self.note_failure(&name.to_string(), scope, error, message)?;
             if matches!(caller, Some(Caller::Worker(..))) {
                 self.mark_partial(Some(scope), error)?;
             }
         }
         let reply = match (reply, &caller) {
             (Ok(reply), _) => reply,
-            (Err(error), _) if is_first_turn => {
+            (Err(error), _) if is_rolled_back => {
                 return Err(self.refusal(&name.to_string(), caller, &error)?);
             }
-            (Err(error), Some(_)) => self.error_reply(&error)?,
+            (Err(error), Some(_)) => self.error_reply(&error, false)?,
             (Err(error), None) => {
                 // The rejection of a promise without a listener reaches the logs, the metrics and tests.
                 let unhandled = self.machine.new_promise()?;
@@ -312,6 +375,29 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(caller.map_or(Ok(()), |caller| {
             self.emit(super::messages::reply_effect(caller, reply))
         })?)
+    }
+
+    /// Reports the error of a handler whose changes remain.
+    fn note_failure(
+        &mut self,
+        name: &str,
+        scope: HeapId,
+        error: &Value<'p>,
+        mut message: Option<FailedMessage>,
+    ) -> Result<(), Abort> {
+        // In edition 3, the runtime has decided that the caller should get this error.
+        if self.edition().has_workflows() {
+            self.changes.answered_error = error.as_node();
+        } else {
+            self.check_bug(error)?;
+        }
+        self.report_committed_saga(Some(scope));
+        if let Some(message) = &mut message {
+            self.attach_progress(scope, message)?;
+        }
+        let note = self.failure_note(name, error, message);
+        self.changes.notes.extend(note);
+        Ok(())
     }
 
     /// Fails a handler that would block all others for ever.

@@ -15,6 +15,8 @@ mod handlers;
 mod host;
 mod keys;
 mod messages;
+mod methods;
+mod module_timers;
 mod operations;
 mod operator;
 mod options;
@@ -134,6 +136,8 @@ struct Changes {
     handler_without_space: Option<HeapId>,
     /// Whether a step has begun a backoff, or has ended after one.
     has_new_retries: bool,
+    /// Whether the runtime has been told that the undos of a cancellation cannot continue.
+    has_reported_stuck: bool,
     renewals: Option<Arc<Vec<crate::protocol::Renewal>>>,
     draws: Option<Box<randomness::Draws>>,
     /// Whether records of the ledger may have become unnecessary.
@@ -158,6 +162,9 @@ struct Changes {
     /// The scope of the handler that this turn's message has started.
     new_handler: Option<HeapId>,
     has_finished_handler: bool,
+    /// Whether the runtime has been asked to wake the run for the timers of its modules.
+    has_planned_wake: bool,
+    methods: methods::MethodChanges,
     /// The work of the collector. It counts towards the worker's share, but not towards the limit of the turn.
     collector_instructions: u64,
     /// Whether a restart cannot repeat this turn with another result.
@@ -190,6 +197,7 @@ impl Changes {
             cause: None,
             handler_without_space: None,
             has_new_retries: false,
+            has_reported_stuck: false,
             renewals: core.renewals.clone(),
             draws: None,
             must_prune: false,
@@ -204,6 +212,8 @@ impl Changes {
             has_generator: None,
             new_handler: None,
             has_finished_handler: false,
+            has_planned_wake: false,
+            methods: Default::default(),
             collector_instructions: 0,
             is_input_final: false,
             is_killed: false,
@@ -399,6 +409,7 @@ fn undone(core: &mut RunCore, abort: Abort, on_bug: OnBug, context: &TurnContext
 /// Delivers the input, and runs until the run waits or ends.
 fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Result<End, Abort> {
     let has_backlog = host.changes.borrow().backlog.is_some();
+    module_timers::fire_before(machine, host, &input)?;
     let mut step = match host.setting.tasks {
         None => start(machine, host, input)?,
         Some(_) if has_backlog => host.schedule(machine, |it| it.deliver_in_order(input))?,
@@ -492,6 +503,7 @@ fn start<'p>(
     let arguments = [itself, Value::Node(context)];
     let has_workflows = host.setting.program.edition().has_workflows();
     host.schedule(machine, |scheduler| scheduler.begin(input, context));
+    module_timers::start(machine)?;
     let started = match host.setting.class {
         Some(_) if has_workflows => machine.construct(&body, &[]),
         Some(_) => machine.construct(&body, &arguments),

@@ -34,6 +34,15 @@ impl<'p> Scheduler<'_, 'p> {
             "awaitOperator" => self.await_operator(first, second, third),
             "awaitUpgrade" => self.await_upgrade(),
             "suspendTurn" => Ok(self.request_bug(&first).into()),
+            "calledBug" => Ok(self.called_bug(&first)),
+            "deleteSelf" => self.request_deletion(),
+            "fields" => self.field_values(),
+            "isConcurrent" => Ok((self.setting.class)
+                .is_some_and(|it| it.concurrent.contains(&text_of(&first)))
+                .into()),
+            "suspendIfUncaught" => self.suspend_if_uncaught(&first).map(Value::from),
+            "earlierProgress" => self.earlier_progress(),
+            "sizeOf" => self.size_of(first),
             "backOff" => self.back_off(first, second, third),
             "recall" => self.recall(first).map(|()| Value::Undefined),
             "endRetries" => {
@@ -48,6 +57,8 @@ impl<'p> Scheduler<'_, 'p> {
                 Ok(self.machine.text(format!("{key:032x}").as_str()))
             }
             "address" => Ok(self.own_address(&text_of(&first))),
+            "signature" => Ok(self.signature_of(&text_of(&first))),
+            "formerMethods" => Ok(self.former_methods(&text_of(&first))),
             "isHandler" => {
                 let mut handlers = self
                     .setting
@@ -77,6 +88,7 @@ impl<'p> Scheduler<'_, 'p> {
         let [first, second, third, fourth] =
             [0, 1, 2, 3].map(|at| arguments.get(at).copied().unwrap_or(Value::Undefined));
         match name {
+            "keepChanges" => self.changes.methods.keeps_changes = true,
             "setTask" => self.set_task(first, second),
             "endTask" => self.end_span(first.as_node(), arguments.get(1)),
             "setCode" => first

@@ -64,7 +64,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the promises and the errors of the open backoffs.
-    fn backoffs(&self) -> Vec<(HeapId, HeapId)> {
+    pub(super) fn backoffs(&self) -> Vec<(HeapId, HeapId)> {
         let failure = |(promise, _)| Some((promise, self.term(promise, FAILURE).as_node()?));
         self.sleeps().filter_map(failure).collect()
     }

@@ -4,11 +4,10 @@ use smallvec::SmallVec;
 
 use super::Scheduler;
 use super::requests::Recorded;
+use crate::commands::durations::duration_ms_under;
 use crate::commands::instruction::Retry;
-use crate::commands::options::{
-    Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms_under,
-};
-use crate::protocol::CallId;
+use crate::commands::options::{Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS};
+use crate::protocol::{CallId, timestamps};
 use js::codes;
 use js::data::value::{HeapId, Value};
 use js::error::Trap;
@@ -173,8 +172,25 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(function)
     }
 
-    /// Converts a duration to milliseconds. It is rounded up, and a negative one becomes 0.
+    /// Reads a duration that the script has passed.
     pub(super) fn duration(&mut self, role: &str, value: &Value<'p>) -> Result<u64, Trap> {
+        if let Some(number) = value.as_number() {
+            self.warn_if_timestamp(role, number);
+        }
+        self.milliseconds(role, value)
+    }
+
+    pub(super) fn warn_if_timestamp(&mut self, role: &str, duration_ms: f64) {
+        let semantics = self.setting.context.semantics;
+        if let Some(warning) =
+            timestamps::warning(role, duration_ms, &self.changes.notes, semantics)
+        {
+            self.changes.notes.push(warning);
+        }
+    }
+
+    /// Converts a duration to milliseconds. It is rounded up, and a negative one becomes 0.
+    pub(super) fn milliseconds(&mut self, role: &str, value: &Value<'p>) -> Result<u64, Trap> {
         let text = value.as_text().and_then(|text| text.as_ascii());
         let parsed = text.and_then(|text| duration_ms_under(text, self.setting.context.semantics));
         let message = match (value.as_number(), parsed) {

@@ -68,7 +68,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Removes the request of a call that this turn has made. A withdrawal could reach another shard an entry too late.
-    fn discard_new_request(&mut self, at: usize) -> bool {
+    pub(super) fn discard_new_request(&mut self, at: usize) -> bool {
         let call = &self.changes.table.calls[at];
         if CallId::sequence(call.number) < self.setting.core.calls {
             return false;

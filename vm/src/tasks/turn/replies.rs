@@ -61,7 +61,7 @@ impl<'p> Scheduler<'_, 'p> {
                 // The reply stands for the timer of the call.
                 self.machine.state.is_timer_turn |= code == codes::TIMED_OUT.code;
                 let error = self.remote_error(failure, code)?;
-                self.reject(call.promise, error)?;
+                self.reject_with_origin(call.promise, error, body)?;
             }
             reply => {
                 let reply = self.machine.thaw(reply)?;

@@ -165,10 +165,19 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             return Ok(Step::Continue);
         }
         if let Some(step) = self.continue_cancellations()? {
+            if matches!(step, Step::End(End::Completed(_))) && self.is_deleting() {
+                self.discard_states()?;
+            }
             return Ok(step);
         }
         if self.changes.table.ending.is_some() {
             return Ok(Step::End(End::Waiting));
+        }
+        if let Some(step) = self.wake_for_module_timers()? {
+            return Ok(step);
+        }
+        if self.is_deleting() {
+            return Ok(self.continue_deletion()?);
         }
         let Some(result) = self.result_promise() else {
             return self.fail_stuck_handler();
@@ -205,7 +214,12 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             }
         }
         let message = "the worker awaits a promise that no message, reply or timer can settle";
-        let error = self.coded(codes::STUCK.code, message);
+        let advice = if self.accounts_for_methods() && !self.setting.is_workflow() {
+            "; if another method should end this wait, list that one in the option `concurrent`"
+        } else {
+            ""
+        };
+        let error = self.coded(codes::STUCK.code, &format!("{message}{advice}"));
         self.machine.capture_awaiters(error, promise);
         Value::Node(error)
     }
@@ -230,6 +244,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     /// Handles an error that has left the worker's function or a callback. If the run restarts, the turn is undone.
     pub(super) fn fail(&mut self, thrown: &Value<'p>) -> Result<Step<'p>, Abort> {
         self.check_bug(thrown)?;
+        if self.suspend_for_called_bug(thrown) {
+            self.check_requested_bug()?;
+        }
         if self.setting.core.outbox.is_some() {
             self.mark_partial(None, thrown)?;
         }
@@ -269,6 +286,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         let must_undo = !table.sagas.is_empty()
             || !table.cancelled_children.is_empty()
             || table.calls.iter().any(|call| self.may_undo(call));
+        self.report_cut_off_methods(must_undo);
         if !must_undo {
             return Ok(Step::End(exit.into()));
         }
@@ -370,10 +388,13 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             rejected: table.rejected,
             ..Table::default()
         };
+        if self.is_deleting() {
+            self.changes.table.ledger.cancelled_calls = table.ledger.cancelled_calls;
+        }
         let is_step = |entry: &Unresolved| {
             !matches!(
                 entry.kind,
-                UnresolvedKind::OpenCall | UnresolvedKind::Ambiguous
+                UnresolvedKind::OpenCall | UnresolvedKind::Ambiguous | UnresolvedKind::CutOff
             )
         };
         if let End::Failed(error) = end

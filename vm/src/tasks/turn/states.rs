@@ -87,7 +87,20 @@ impl<'p> Scheduler<'_, 'p> {
                 &initial,
             ));
         };
-        let options = self.options("state", options, &["as", "version", "migrate"])?;
+        let can_revert =
+            self.machine.semantics.reverses_migrations() && self.edition().has_workflows();
+        let known = ["as", "version", "migrate", "revert"];
+        let options = self.options("state", options, &known[..3 + usize::from(can_revert)])?;
+        if let Some(revert) = options
+            .get("revert")
+            .filter(|it| it.as_node().is_none() || it.is_function())
+        {
+            return Err(self.bad_option(
+                "revert",
+                "an object with a function for each earlier version",
+                &revert,
+            ));
+        }
         let version = self.integer(&options, "version", u32::MAX)?.unwrap_or(1);
         if let Some(migrate) = options
             .get("migrate")

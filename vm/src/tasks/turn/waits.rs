@@ -71,6 +71,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(super) fn sleep(&mut self, time: Value<'p>) -> Completion<'p> {
         let now_ms = self.setting.context.now_ms as f64;
+        self.warn_if_timestamp("sleep", time.as_number().unwrap_or_default());
         let date = self.machine.node_of(&time, Class::Date);
         let time = match date {
             Some(date) => match self.machine.field(date, 0).as_number() {
@@ -83,7 +84,7 @@ impl<'p> Scheduler<'_, 'p> {
             },
             None => time,
         };
-        let deadline = now_ms + self.duration("sleep", &time)? as f64;
+        let deadline = now_ms + self.milliseconds("sleep", &time)? as f64;
         let promise = self.new_wait(wait::SLEEP, [deadline.into(), Slot::Undefined])?;
         if date.is_none()
             && let Some(terms) = self.machine.field(promise, promise::WAIT).as_node()

@@ -161,6 +161,7 @@ impl Run<'_> {
             return Ok(None);
         };
         self.switch(at)?;
+        let body = crate::protocol::ErrorOrigin::removed_from(body);
         if matches!(self.branch().wait, Wait::Sources(_)) {
             return self.receive_effect_reply(id.number, body);
         }

@@ -5,7 +5,7 @@
 
 use super::{Flow, Run};
 use crate::commands::instruction::{Instruction, OperandIndex};
-use crate::protocol::{Effect, End, Note};
+use crate::protocol::{Effect, End, Note, timestamps};
 use crate::trees::Wait;
 use js::codes;
 use js::error::ScriptError;
@@ -38,6 +38,10 @@ impl Run<'_> {
         role: &str,
     ) -> Result<u64, ScriptError> {
         let value = self.evaluate(milliseconds)?;
+        let duration_ms = value.as_number().unwrap_or_default();
+        if let Some(warning) = timestamps::warning(role, duration_ms, &self.notes, self.semantics) {
+            self.notes.push(warning);
+        }
         let message = match value.as_number() {
             Some(number) if number <= 0.0 => return Ok(0),
             Some(number) if number <= DELAY_MAX_MS => return Ok(number.ceil() as u64),

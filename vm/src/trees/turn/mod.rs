@@ -342,6 +342,7 @@ impl<'a> Run<'a> {
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
             | Instruction::Budget(_)
+            | Instruction::Names(_)
             | Instruction::Fields(_)
             | Instruction::UsualConfig { .. } => self.advance(),
             Instruction::BlockEnter { block } | Instruction::LoopEnter { block } => {

@@ -5,8 +5,9 @@
 use smallvec::SmallVec;
 
 use super::Run;
+use crate::commands::durations::duration_ms_under;
 use crate::commands::instruction::{Handle, Operand, OperandIndex};
-use crate::commands::options::{DURATION_FORMS, duration_ms_under};
+use crate::commands::options::DURATION_FORMS;
 use crate::protocol::{key_text_for, limiter_of};
 use crate::trees::{Slot, item_of};
 use js::codes;

@@ -16,7 +16,7 @@ const CONFIRM_DEADLINE: Duration = Duration::from_secs(2);
 
 /// The reason why a request must not be sent.
 pub(super) enum Rejection {
-    /// The calling worker is no longer waiting for the reply.
+    /// The calling worker is no longer waiting for the reply, or another task will send the request.
     Withdrawn,
     /// Its call has timed out, although the shard has not processed that yet.
     Expired,

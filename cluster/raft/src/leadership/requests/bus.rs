@@ -53,6 +53,7 @@ pub(super) async fn run(
         request: &mut request,
         losses: 0,
         probe: None,
+        charged_until_us: None,
     };
     let ended = attempt.run().await;
     drop(attempt);
@@ -77,6 +78,8 @@ struct Attempt<'a> {
     /// The number of results of [`WaitResult::NodeLost`].
     losses: u32,
     probe: Option<Probe>,
+    /// Under a rate, the end of the interval of the latest publication.
+    charged_until_us: Option<u64>,
 }
 
 impl Attempt<'_> {
@@ -90,23 +93,24 @@ impl Attempt<'_> {
             .service(&self.request.service);
         loop {
             let mut ticket = self.admit().await?;
-            if self.request.is_at_most_once() && (self.request.may_repeat || self.losses > 0) {
+            if self.request.is_at_most_once() && self.request.may_repeat {
                 return Ok(failed(ServiceError::unrepeatable(&self.request.service)));
             }
             if let Some(end) = self.pending.pauses.end(subject.as_str()) {
+                self.refund_rate();
                 tokio::time::sleep_until(end).await;
                 continue;
             }
-            let (mut wait_result, mut reason) =
-                match publish(parts, subject.clone(), self.request, self.losses > 0).await {
-                    Ok(()) => (self.await_response(&mut ticket).await, None),
-                    Err(PublishError::Permanent(error)) => return Ok(failed(error)),
-                    Err(PublishError::Transient(reason)) => {
-                        (WaitResult::NoSubscribers, Some(reason))
-                    }
-                };
+            let (mut wait_result, mut reason) = match publish(parts, subject.clone(), self.request)
+                .await
+            {
+                Ok(()) => (self.await_response(&mut ticket).await, None),
+                Err(PublishError::Permanent(error)) => return Ok(failed(error)),
+                Err(PublishError::Transient(reason)) => (WaitResult::NoSubscribers, Some(reason)),
+            };
             if matches!(wait_result, WaitResult::NoSubscribers) {
                 reason.get_or_insert_with(|| "the service's subject has no subscribers".to_owned());
+                self.refund_rate();
                 clearance::give_up(parts, self.request).await?;
                 drop(ticket);
                 let wait_ms = parts.limits.service_retry_ms.min(self.left_ms());
@@ -116,11 +120,11 @@ impl Attempt<'_> {
                 WaitResult::Abandoned => return Err(Rejection::Withdrawn),
                 WaitResult::Reported(error) => return Ok((None, error)),
                 WaitResult::Returned => {
+                    self.refund_rate();
                     reason = Some("no process of the service has capacity".to_owned());
                 }
                 WaitResult::NodeLost => {
-                    self.losses += 1;
-                    self.request.clearance = Clearance::Shared;
+                    self.note_loss();
                     reason = Some("a node that may have held the request was lost".to_owned());
                 }
                 WaitResult::NoSubscribers | WaitResult::TimedOut => {}
@@ -137,12 +141,30 @@ impl Attempt<'_> {
         }
     }
 
+    /// Notes that the request may have reached its service through a node that is lost.
+    fn note_loss(&mut self) {
+        self.losses += 1;
+        self.request.clearance = Clearance::Shared;
+        self.request.may_repeat = true;
+        if let Some(permit) = &mut self.request.permit {
+            permit.is_used = true;
+        }
+    }
+
+    fn refund_rate(&mut self) {
+        if let Some(end_us) = self.charged_until_us.take()
+            && let Some(permit) = &self.request.permit
+        {
+            self.parts.meters.refund(permit, end_us);
+        }
+    }
+
     /// Waits until the request may be published. With the ticket, a planned change of leader waits for a probe's result.
     async fn admit(&mut self) -> Result<Option<Ticket>, Rejection> {
         if !matches!(self.request.clearance, Clearance::Withheld(_)) {
-            return admission::admit(self.parts, self.request)
-                .await
-                .map(|()| None);
+            admission::admit(self.parts, self.request).await?;
+            self.charged_until_us = clearance::charge_rate(self.parts, self.request).await?;
+            return Ok(None);
         }
         if self.probe.is_none() {
             let abandoned = async { while self.notifications.recv().await.is_some() {} };
@@ -156,6 +178,7 @@ impl Attempt<'_> {
             self.await_subscriber().await?;
         }
         let ticket = admission::admit_with_ticket(self.parts, self.request).await?;
+        self.charged_until_us = clearance::charge_rate(self.parts, self.request).await?;
         clearance::obtain(self.parts, self.request).await?;
         Ok(Some(ticket))
     }
@@ -277,15 +300,14 @@ async fn publish(
     parts: &DriverParts,
     subject: Subject,
     request: &Dispatch,
-    is_repeat: bool,
 ) -> Result<(), PublishError> {
     let never = |code: &str, message: String| {
         PublishError::Permanent(ServiceError::new(code, message, false))
     };
     let payload =
         replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;
-    let headers = headers(parts, request, is_repeat)
-        .map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
+    let headers =
+        headers(parts, request).map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
     let endpoint = &parts.router.endpoint;
     let reply = endpoint
         .subjects
@@ -302,14 +324,10 @@ async fn publish(
     })
 }
 
-fn headers(
-    parts: &DriverParts,
-    request: &Dispatch,
-    is_repeat: bool,
-) -> Result<Headers, HeaderError> {
+fn headers(parts: &DriverParts, request: &Dispatch) -> Result<Headers, HeaderError> {
     let mut headers =
         crate::leadership::program_spans::headers_of(parts, &request.stamp, &request.body)?;
-    let attempt = if request.may_repeat || is_repeat {
+    let attempt = if request.may_repeat {
         request.overall_attempt().max(2)
     } else {
         request.overall_attempt()
@@ -318,7 +336,7 @@ fn headers(
     headers.set(IDEMPOTENCY_KEY, key)?;
     headers.set(ATTEMPT, attempt.to_string())?;
     headers.set(DEADLINE, request.until_ms.to_string())?;
-    let caller = Caller::new(request.from.as_ref(), request.call);
+    let caller = Caller::new(request.from.as_ref(), request.call, &request.body);
     headers.set(Caller::HEADER, caller.to_header())?;
     Ok(headers)
 }

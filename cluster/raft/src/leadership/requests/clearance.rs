@@ -16,6 +16,34 @@ pub(super) async fn give_up(parts: &DriverParts, request: &mut Dispatch) -> Resu
     Ok(())
 }
 
+/// Counts a request towards its rate, and returns the end of its interval. If it would exceed the rate, the shard takes
+/// it back until it has a new permit.
+pub(super) async fn charge_rate(
+    parts: &DriverParts,
+    request: &mut Dispatch,
+) -> Result<Option<u64>, Rejection> {
+    let Some(permit) = &request.permit else {
+        return Ok(None);
+    };
+    let now_ms = parts.time.now_ms();
+    // Such a request fails without being sent.
+    if request.repeat_error(now_ms).is_some() {
+        return Ok(None);
+    }
+    if !permit.is_used
+        && let Some(end_us) = parts.meters.charge(permit, now_ms)
+    {
+        return Ok(Some(end_us));
+    }
+    let renewal = RequestEvent::Renew {
+        permit: permit.number,
+        is_used: permit.is_used,
+    };
+    give_up(parts, request).await?;
+    commit(parts, request, renewal).await?;
+    Err(Rejection::Withdrawn)
+}
+
 /// Releases a request that is withheld.
 pub(super) async fn obtain(parts: &DriverParts, request: &mut Dispatch) -> Result<(), Rejection> {
     if let Clearance::Withheld(returns) = request.clearance {

@@ -90,6 +90,7 @@ async fn await_slot<'s>(
         slot = slots.acquire().await.ok();
     }
     let ticket = admission::admit_with_ticket(parts, request).await?;
+    clearance::charge_rate(parts, request).await?;
     clearance::obtain(parts, request).await?;
     Ok((slot, ticket))
 }

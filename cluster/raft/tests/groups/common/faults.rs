@@ -72,6 +72,10 @@ impl Program for FaultyProgram {
         self.inner.worker(name)
     }
 
+    fn interface(&self, worker: &str) -> Option<&vm::methods::Interface> {
+        self.inner.interface(worker)
+    }
+
     fn is_standard(&self) -> bool {
         self.inner.is_standard()
     }

@@ -1,8 +1,12 @@
-//! Tests of retrying and discarding dead letters.
+//! Tests of dead letters, and of other accepted work that cannot be processed.
+
+mod due_times;
 
 use super::*;
 use crate::codes;
-use crate::entries::command::DeadLetterRequest;
+use crate::entries::command::{DeadLetterRequest, Deliver, Erase, EraseStep, QuotaChange};
+use crate::message::{Parcel, Spawn};
+use crate::record::Quota;
 
 #[test]
 fn a_dead_letter_is_sent_again_once() {
@@ -45,4 +49,99 @@ fn dead_letters_are_bounded_and_can_be_discarded() {
         number: 3,
     })));
     assert_eq!(bench.dead().len(), 1);
+}
+
+#[test]
+fn removed_dead_letters_do_not_use_up_the_limit() {
+    let mut bench = Bench::new();
+    let limits = crate::limits::ShardLimits {
+        dead_letters: 2,
+        ..Default::default()
+    };
+    bench.one(Command::Configure(Box::new(limits)));
+    bench.start("Task/a", &[Do::Complete]);
+    bench.send("Task/a", &[]);
+    bench.send("Task/a", &[]);
+    // Each retry fails again, under the next number.
+    for number in 2..6 {
+        let gateway = bench.gateway();
+        receipt(bench.one(Command::RetryDeadLetter(DeadLetterRequest {
+            gateway,
+            number,
+        })));
+    }
+    for expected in [[1, 6], [6, 7], [7, 8], [8, 9]] {
+        let letters = query::dead_letters(bench.shard.store(), 0, 10).unwrap();
+        let numbers: Vec<u64> = letters.iter().map(|(number, _)| *number).collect();
+        assert_eq!(numbers, expected);
+        bench.send("Task/a", &[]);
+    }
+}
+
+/// Returns a shard in which `Waiter/a` awaits the result of `Echo/a`, which has not started.
+fn with_waiter() -> Bench {
+    let script = "
+        import { resultOf, workflow } from 'troupe';
+        export const Echo = workflow(async input => input);
+        export const Waiter = workflow(async () => resultOf(Echo, 'a'));";
+    let mut bench = scripts::bench(&[]);
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    scripts::deploy(&mut bench, "echo.js", script);
+    receipt(bench.start_with("Waiter/a", None));
+    bench
+}
+
+#[test]
+fn the_dead_letter_of_a_forwarded_start_keeps_its_input() {
+    let mut bench = with_waiter();
+    let set_quota = |instances| {
+        let quota = Quota {
+            instances,
+            ..Quota::default()
+        };
+        Command::Quota(QuotaChange::Set(Namespace::default(), quota))
+    };
+    bench.one(set_quota(Some(1)));
+    let stamp = bench.gateway().stamp;
+    let instance = format!("Echo/~{}", stamp.id);
+    let start = Parcel::Spawn(Spawn {
+        stamp,
+        child: address(&instance),
+        program: bench.view("Waiter/a").unwrap().program,
+        worker: "Echo".to_owned(),
+        config: scripts::body("[7]"),
+        outbox: None,
+        watcher: None,
+        hops: 0,
+    });
+    bench.one(Command::Deliver(Deliver {
+        source: ShardId(1),
+        source_incarnation: Incarnation(1),
+        target_incarnation: Incarnation(1),
+        first: 1,
+        parcels: vec![start.encode().unwrap()],
+    }));
+    assert!(bench.view(&instance).is_none());
+    bench.one(set_quota(None));
+    let gateway = bench.gateway();
+    receipt(bench.one(Command::RetryDeadLetter(DeadLetterRequest {
+        gateway,
+        number: 1,
+    })));
+    let result = bench.view(&instance).unwrap().result.unwrap();
+    assert_eq!(result.data().unwrap().to_json(), "[7]");
+}
+
+#[test]
+fn erasing_an_early_call_fails_its_caller() {
+    let mut bench = with_waiter();
+    let stamp = bench.gateway().stamp;
+    bench.one(Command::Erase(Erase {
+        target: address("Echo/a"),
+        stamp,
+        force: false,
+        step: EraseStep::Find,
+    }));
+    let error = bench.view("Waiter/a").unwrap().error.unwrap();
+    assert!(error.message.contains("erased"), "{error:?}");
 }

@@ -380,7 +380,8 @@ fn a_message_in_flight_is_a_dead_letter_but_new_work_and_retries_run() {
     bench.one(in_flight);
     assert_eq!(bench.dead(), [codes::KILLED]);
     let late_repeat = controlled(slice(&mut bench, Work::Sweep(Box::new(sweep))));
-    assert_eq!(late_repeat.instances, 0);
+    assert_eq!(late_repeat.instances, 1);
+    assert_eq!(bench.status("Log/a"), "running");
     let number = query::dead_letters(bench.shard.store(), 0, 1).unwrap()[0].0;
     let gateway = bench.gateway();
     receipt(bench.one(Command::RetryDeadLetter(DeadLetterRequest {
@@ -388,6 +389,54 @@ fn a_message_in_flight_is_a_dead_letter_but_new_work_and_retries_run() {
         number,
     })));
     assert_eq!(states(&bench, "Log/a"), ["[3,2]"]);
+}
+
+#[test]
+fn counts_are_exact_if_every_first_outcome_is_lost() {
+    for ending in [WorkerAction::Kill, WorkerAction::Cancel { within_ms: None }] {
+        let mut bench = bench();
+        for key in 0..53 {
+            send_json(&mut bench, &format!("Log/{key}"), "{}");
+        }
+        for action in [WorkerAction::Pause, WorkerAction::Resume, ending] {
+            let stamp = bench.gateway().stamp;
+            let mut sweep = Sweep {
+                name: address("Log"),
+                stamp,
+                action,
+                after: None,
+            };
+            let mut instances = 0;
+            loop {
+                slice(&mut bench, Work::Sweep(Box::new(sweep.clone())));
+                bench.reopen(Arc::new(crate::engine::script::ScriptEngine));
+                let page = controlled(slice(&mut bench, Work::Sweep(Box::new(sweep.clone()))));
+                instances += page.instances;
+                sweep.after = page.next;
+                if sweep.after.is_none() {
+                    break;
+                }
+            }
+            assert_eq!(instances, 53, "{action:?}");
+        }
+    }
+}
+
+#[test]
+fn a_repeated_control_counts_the_jobs_that_the_first_has_released() {
+    for action in [WorkerAction::Resume, WorkerAction::Kill] {
+        let mut bench = bench();
+        act(&mut bench, "Log", WorkerAction::Pause);
+        send_json(&mut bench, "Log/a", "{}");
+        let operation = bench.gateway().stamp.id;
+        for _ in 0..2 {
+            assert_eq!(
+                control(&mut bench, "Log", operation, action.change()).queued,
+                1
+            );
+            assert!(drain(&mut bench, 5));
+        }
+    }
 }
 
 #[test]

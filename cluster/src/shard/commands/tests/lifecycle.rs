@@ -1,5 +1,6 @@
 //! Tests of the time-based lifecycle of instances: schedules, idle timeouts and retention.
 
+mod deletion;
 mod idle;
 mod missed;
 mod new_keys;

@@ -1,5 +1,7 @@
 //! Tests of migrating running instances to a new program.
 
+mod routes;
+
 use bytes::Bytes;
 use vm::Semantics;
 

@@ -3,9 +3,10 @@
 //! An instance is migrated completely or not at all. Afterwards its mailbox is offered again from the first message,
 //! and any backoff ends, because the new program may fix the failure. A suspended run stays suspended.
 //!
-//! If a class cannot migrate in the middle of a handler, the shard stores the command, and tries again whenever a handler
-//! of that worker finishes on an old program. This also reaches an instance that is never idle. An actor also follows
-//! a stored command before its next input.
+//! Actors of edition 3 follow [`routes`]. For other runs, the shard stores the command, and tries again when a run calls
+//! `upgrade()` or a handler of a class finishes. Before semantics version 7, actors also followed that command.
+
+mod routes;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -16,7 +17,7 @@ use crate::entries::command::{Migrate, MigrateChecked};
 use crate::entries::outcome::Migrated;
 use crate::keys::{self, decode};
 use crate::large;
-use crate::message::ProgramId;
+use crate::message::{Body, ProgramId};
 use crate::query;
 use crate::record::{
     Failure, InstanceRecord, InstanceStatus, LabelsRecord, TurnInput, TurnOutcome,
@@ -26,6 +27,7 @@ use crate::shard::turns::facts::FactLog;
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::{prefix_end, successor};
+use routes::Occasion;
 
 /// The number of instances that one command scans.
 const MIGRATION_PAGE: usize = 256;
@@ -78,11 +80,23 @@ impl Workers {
             .and_then(|it| it.worker(migrate.name.name()));
         let is_offer = migrate.is_offer() && self.routing.records.semantics.runs_workflows();
         if is_offer || facts.is_some_and(|facts| facts.workflow) {
-            self.routing.records.postpone_migration(migrate);
+            self.routing.records.postpone_migration(migrate)?;
             return Ok(Ok(Migrated {
                 moved: 0,
                 next: None,
             }));
+        }
+        self.migrate_page(migrate, &migrations).map(Ok)
+    }
+
+    fn migrate_page(
+        &mut self,
+        migrate: &Migrate,
+        migrations: &Migrations,
+    ) -> Result<Migrated, ShardError> {
+        let mut route = None;
+        if migrations.is_empty() {
+            route = self.routing.load_route(&migrate.name)?;
         }
         // Write cached instances first, so that the scan sees the changes of earlier commands in this entry.
         self.write_instances();
@@ -99,10 +113,18 @@ impl Workers {
         let mut last = None;
         for (key, bytes) in page {
             if instructions > instructions_max {
-                return Ok(Ok(Migrated { moved, next: last }));
+                return Ok(Migrated { moved, next: last });
             }
             let bytes = large::assemble(&*self.routing.records.store, &key, bytes)?;
             let stored: InstanceRecord = decode(&key, &bytes)?;
+            if let Some(route) = &mut route
+                && stored.program != migrate.to
+                && self.may_move(&stored.address, Occasion::Visit)?
+                && let Some(used) = self.take_hops(&stored.address, route)?
+            {
+                moved += 1;
+                instructions += used;
+            }
             let migration = migrations.iter().find(|(from, _)| *from == stored.program);
             if let Some((_, migration)) = migration
                 && stored.status == InstanceStatus::Running
@@ -114,7 +136,7 @@ impl Workers {
                     }
                     Attempt::InHandler if !is_postponed => {
                         is_postponed = true;
-                        self.routing.records.postpone_migration(migrate);
+                        self.routing.records.postpone_migration(migrate)?;
                     }
                     Attempt::InHandler | Attempt::Blocked(_) => {}
                 }
@@ -122,7 +144,7 @@ impl Workers {
             last = Some(stored.address);
         }
         let next = last.filter(|_| !is_last);
-        Ok(Ok(Migrated { moved, next }))
+        Ok(Migrated { moved, next })
     }
 
     /// Applies verdicts within the budget of the command. Returns whether each of those runs has the new program.
@@ -199,6 +221,13 @@ impl Workers {
         handle: CacheHandle,
         instance: Box<Instance>,
     ) -> Result<(), ShardError> {
+        if self.routing.records.semantics.routes_actors()
+            && self.is_outdated_actor(&instance.record)?
+        {
+            let address = instance.record.address.clone();
+            self.cache.put(handle, instance);
+            return self.follow_deploy(&address);
+        }
         let Some((to, migration)) = self.postponed_migration(&instance.record)? else {
             self.cache.put(handle, instance);
             return Ok(());
@@ -207,9 +236,19 @@ impl Workers {
         if let Attempt::Blocked(reason) =
             self.migrate_one(handle, instance, to, &*migration, None)?
             && self.routing.records.semantics.runs_workflows()
-            && let Some((handle, instance)) = self.take(&address)?
         {
-            // The deploy has long returned, so nobody else can report this. A later migration clears it.
+            self.report_stranded(&address, &reason)?;
+        }
+        Ok(())
+    }
+
+    /// Records a problem, because the deploy may have long returned. A later migration clears it.
+    fn report_stranded(
+        &mut self,
+        address: &transport::Address,
+        reason: &str,
+    ) -> Result<(), ShardError> {
+        if let Some((handle, instance)) = self.take(address)? {
             let message = format!("the instance stays on an older program: {reason}");
             let failure = Failure::new(crate::codes::UNDECIDED, message);
             self.routing
@@ -220,21 +259,42 @@ impl Workers {
         Ok(())
     }
 
-    /// Migrates an actor that is between two methods if a deploy has left that for later. Otherwise, or if that fails,
-    /// `put_after_handler` tries it.
+    /// Moves an outdated actor if it is between two methods.
     pub(in crate::shard) fn follow_deploy(
         &mut self,
         address: &transport::Address,
     ) -> Result<(), ShardError> {
+        self.follow_at(address, Occasion::Visit)
+    }
+
+    /// Moves an outdated actor before it receives this message, or else one from its mailbox.
+    pub(in crate::shard) fn follow_before_method(
+        &mut self,
+        address: &transport::Address,
+        message: Option<&Body>,
+    ) -> Result<(), ShardError> {
+        self.follow_at(address, Occasion::Message(message))
+    }
+
+    fn follow_at(
+        &mut self,
+        address: &transport::Address,
+        occasion: Occasion<'_>,
+    ) -> Result<(), ShardError> {
+        let Some((handle, instance)) = self.take(address)? else {
+            return Ok(());
+        };
+        let is_outdated = self.is_outdated_actor(&instance.record)?;
+        self.cache.put(handle, instance);
+        if !is_outdated {
+            return Ok(());
+        }
+        self.follow_route(address, occasion)?;
+        // A migration with flags may succeed where the route has not.
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
-        let postponed = if self.is_outdated_actor(&instance.record)? {
-            self.postponed_migration(&instance.record)?
-        } else {
-            None
-        };
-        if let Some((to, migration)) = postponed {
+        if let Some((to, migration)) = self.postponed_migration(&instance.record)? {
             self.routing.load_run(&mut instance)?;
             if !instance.view().has_running_handler() {
                 return self
@@ -257,15 +317,7 @@ impl Workers {
         {
             return Ok(false);
         }
-        Ok(self
-            .routing
-            .program(record.program)?
-            .is_some_and(|program| {
-                let is_actor = program
-                    .worker(&record.worker)
-                    .is_some_and(|facts| facts.class && !facts.workflow);
-                is_actor && program.edition().has_workflows()
-            }))
+        self.routing.defines_actor(record.program, &record.worker)
     }
 
     fn postponed_migration(
@@ -383,7 +435,7 @@ impl Workers {
             [0; 16],
             &mut done,
             &outcome,
-            Vec::new(),
+            moved.notes,
         )?;
         if let Some(run) = &mut *instance.run {
             let records = &mut self.routing.records;
@@ -420,13 +472,29 @@ impl Records {
         {
             self.store.delete(&key);
         }
+        if deployed.is_none() && self.semantics.routes_actors() {
+            self.store
+                .delete(&keys::routes(name.namespace(), name.name()));
+        }
         Ok(())
     }
 
-    /// Stores a migration for `put_after_handler`. It replaces an earlier one of the same worker.
-    fn postpone_migration(&mut self, migrate: &Migrate) {
+    /// Stores a migration for `put_after_handler`. It replaces an earlier one of the same worker, but keeps the plans
+    /// from other programs to the same target.
+    fn postpone_migration(&mut self, migrate: &Migrate) -> Result<(), ShardError> {
         let key = keys::pending_migration(migrate.name.namespace(), migrate.name.name());
-        self.store.put(&key, keys::encode_record(migrate));
+        let mut merged = migrate.clone();
+        if self.semantics.routes_actors()
+            && let Some(bytes) = self.store.get(&key)?
+        {
+            let Migrate { to, mut plans, .. } = decode::<Migrate>(&key, &bytes)?;
+            plans.retain(|(from, _)| {
+                to == migrate.to && migrate.plans.iter().all(|(other, _)| other != from)
+            });
+            merged.plans.extend(plans);
+        }
+        self.store.put(&key, keys::encode_record(&merged));
+        Ok(())
     }
 
     /// Computes the migrated run, or the reason why that is impossible.
@@ -439,7 +507,11 @@ impl Records {
     ) -> Result<Result<MigratedRun, String>, ShardError> {
         let context = Context {
             now_ms: self.now_ms,
-            seed: [0; 16],
+            seed: if self.semantics.initialises_in_migrations() {
+                self.seed(&instance.record)
+            } else {
+                [0; 16]
+            },
             limits: &self.limits.turn,
             input: self
                 .uses_dispatchers()
@@ -450,11 +522,20 @@ impl Records {
         let Some(run) = instance.run.as_deref() else {
             return Ok(Err("it has no run".to_owned()));
         };
+        let attempt = |unconverted: Option<&[u8]>| {
+            let moved = catch_unwind(AssertUnwindSafe(|| {
+                migration.migrate(run, unconverted, verdict, &context)
+            }));
+            moved.unwrap_or_else(|_| Err("the migration has failed".to_owned()))
+        };
         let unconverted = query::frame_before(&*self.store, &instance.record, to)?;
-        let unconverted = unconverted.as_ref().map(|frame| &*frame.snapshot);
-        let moved = catch_unwind(AssertUnwindSafe(|| {
-            migration.migrate(run, unconverted, verdict, &context)
-        }));
-        Ok(moved.unwrap_or_else(|_| Err("the migration has failed".to_owned())))
+        let moved = attempt(unconverted.as_ref().map(|frame| &*frame.snapshot));
+        if moved.is_err()
+            && self.semantics.reverses_migrations()
+            && let Some(frame) = query::frame_before_moves(&*self.store, &instance.record, to)?
+        {
+            return Ok(attempt(Some(&*frame.snapshot)));
+        }
+        Ok(moved)
     }
 }

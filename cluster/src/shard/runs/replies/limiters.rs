@@ -22,7 +22,7 @@ impl Workers {
             return self.routing.send_to(home, Parcel::Message(message));
         }
         let rule = LimitRule::read(&message.body);
-        let group = rule.group(message.from.as_ref().unwrap_or(&message.to));
+        let group = rule.group(message.from.as_ref().unwrap_or(&message.to), &message.body);
         let at = (message.to.clone(), group);
         let mut limiter = self.routing.records.limiter(&at)?;
         match (message.intent, &message.from) {
@@ -169,6 +169,7 @@ impl Workers {
                 limiter.recent.add(now_ms, every_ms);
             }
         }
+        let has_tenant = limiter.rule.by_group && self.routing.records.semantics.inherits_tenants();
         let stamp = self.routing.records.own_stamp(Some(&waiting.stamp));
         let fate = MessageFate::Acknowledged {
             answer: Some(stamp.id),
@@ -181,7 +182,10 @@ impl Workers {
             stamp,
             Some(address.clone()),
             waiting.from,
-            limiter.rule.release_body(),
+            limiter
+                .rule
+                .release_body()
+                .with_tenant(has_tenant.then_some(at.1)),
             Intent::Reply(waiting.call),
         )))
     }

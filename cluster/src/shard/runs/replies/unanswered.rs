@@ -50,10 +50,18 @@ impl Records {
         let (held_calls, error) = match &ran.end {
             End::Failed(thrown) | End::Trapped(thrown) => (calls_held_by(instance), thrown.clone()),
             End::KilledSelf => (calls_held_by(instance), killed("it ended itself")),
-            End::Completed(_) => (
-                unanswered_at_end(before, trigger, ran),
-                Failure::new(codes::ENDED, "it completed without a `reply`").into(),
-            ),
+            End::Completed(_) => {
+                let reason =
+                    if self.semantics.accounts_for_methods() && instance.view().is_workflow() {
+                        "its run completed before the method had finished"
+                    } else {
+                        "it completed without a `reply`"
+                    };
+                (
+                    unanswered_at_end(before, trigger, ran),
+                    Failure::new(codes::ENDED, reason).into(),
+                )
+            }
             End::Waiting | End::Suspended(_) | End::Deferred => return None,
         };
         Some(UnansweredCalls {

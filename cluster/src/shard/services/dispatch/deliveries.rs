@@ -130,8 +130,19 @@ impl Deliveries {
         records: &mut Records,
         request: &RequestRecord,
     ) -> Result<(), ShardError> {
+        let action = self.record_release(records, request)?;
+        records.actions.extend(action);
+        Ok(())
+    }
+
+    /// Like `release`, but returns the action.
+    pub(super) fn record_release(
+        &mut self,
+        records: &Records,
+        request: &RequestRecord,
+    ) -> Result<Option<Action>, ShardError> {
         if is_withdrawn(records, request)? {
-            return Ok(());
+            return Ok(None);
         }
         let at_ms = records.now_ms;
         let is_overdue =
@@ -146,9 +157,7 @@ impl Deliveries {
             None if request.attempts == 0 => {}
             _ => self.mark_sent(request),
         }
-        let action = self.action(records, request, false)?;
-        records.actions.push(action);
-        Ok(())
+        self.action(records, request, false).map(Some)
     }
 
     /// Returns the action for a request that a leader has had before, or `None` if its call has ended.

@@ -132,7 +132,7 @@ impl Dispatchers {
         let open = windows.flat_map(BTreeMap::values);
         for id in open.filter(|id| !self.awaits_permit(**id)) {
             if let Some(request) = query::calls::request(&*records.store, *id)? {
-                outstanding.extend(self.deliveries.repeat(records, &request)?);
+                outstanding.extend(self.repeat(records, &request)?);
             }
         }
         for dispatcher in self.all.values().filter(|it| it.hosts.is_some()) {

@@ -94,7 +94,7 @@ impl Gates {
             .remove(&waiting.queue.pop(turns, &mut record.next)?)?;
         (record.active, record.waiting) = (record.active + 1, record.waiting - 1);
         if let Some(rate) = record.limit.rate {
-            let interval_us = micros(rate.per_ms.get()).div_ceil(rate.requests.get());
+            let interval_us = rate.interval_us();
             let earliest_us = micros(now_ms.saturating_sub(RATE_CATCH_UP_MS));
             record.next_grant_us =
                 (record.next_grant_us.max(earliest_us)).saturating_add(interval_us);
@@ -159,8 +159,37 @@ impl Workers {
         Ok(())
     }
 
-    /// Queues a request for a permit.
-    pub(super) fn ask_gate(&mut self, ask: PermitNotice, caller: Caller) -> Result<(), ShardError> {
+    /// Replaces a granted permit with one that waits, at the same position in the order of arrival.
+    pub(super) fn renew_permit(
+        &mut self,
+        ask: PermitNotice,
+        caller: Caller,
+        earlier: u64,
+    ) -> Result<(), ShardError> {
+        let gates = &mut self.dispatchers.gates;
+        let id = PermitId {
+            number: earlier,
+            ..ask.id
+        };
+        let key = (ask.target.clone(), id);
+        let granted = gates.permits.get(&key).filter(|permit| permit.is_granted);
+        let position = granted.map(|permit| permit.number);
+        if position.is_some()
+            && let Some(record) = gates.records.get_mut(&ask.target)
+        {
+            record.active -= 1;
+            gates.permits.remove(&key);
+        }
+        self.ask_gate(ask, caller, position)
+    }
+
+    /// Queues a request for a permit, by default behind all others.
+    pub(super) fn ask_gate(
+        &mut self,
+        ask: PermitNotice,
+        caller: Caller,
+        position: Option<u64>,
+    ) -> Result<(), ShardError> {
         let (gates, turns) = (&mut self.dispatchers.gates, &mut self.dispatchers.turns);
         let (target, key) = (&ask.target, (ask.target.clone(), ask.id));
         let is_granted = gates.permits.get(&key).map(|permit| permit.is_granted);
@@ -180,7 +209,7 @@ impl Workers {
         let permit = Permit {
             cause: ask.stamp,
             caller,
-            number: record.next,
+            number: position.unwrap_or(record.next),
             is_granted: false,
         };
         (record.next, record.waiting) = (record.next + 1, record.waiting + 1);
@@ -252,7 +281,9 @@ impl Routing {
     ) -> Result<(), ShardError> {
         let shard = match step {
             PermitStep::Grant => id.shard,
-            PermitStep::Ask(_) | PermitStep::Release => self.records.shard_of(target),
+            PermitStep::Ask(_) | PermitStep::Renew { .. } | PermitStep::Release => {
+                self.records.shard_of(target)
+            }
         };
         let parcel = Parcel::Permit(PermitNotice {
             stamp: self.records.own_stamp(Some(cause)),

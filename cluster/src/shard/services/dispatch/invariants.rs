@@ -34,7 +34,8 @@ impl Dispatchers {
             let state = query::calls::request(store, *id)?.map(|request| request.state);
             require!(
                 state == Some(RequestState::Ready)
-                    || claim.is_granted && matches!(state, Some(RequestState::Accepted(_))),
+                    || claim.may_be_in_progress()
+                        && matches!(state, Some(RequestState::Accepted(_))),
                 "request {id} has a claim on a permit, so its attempt must be in progress"
             );
         }

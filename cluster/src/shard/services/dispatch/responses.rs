@@ -26,7 +26,10 @@ impl Workers {
         let deliveries = &mut self.dispatchers.deliveries;
         if !matches!(
             report.event,
-            RequestEvent::Unsent(_) | RequestEvent::Release(_) | RequestEvent::NoResponse { .. }
+            RequestEvent::Unsent(_)
+                | RequestEvent::Release(_)
+                | RequestEvent::Renew { .. }
+                | RequestEvent::NoResponse { .. }
         ) {
             deliveries.note_response(&request);
         }
@@ -36,6 +39,9 @@ impl Workers {
             }
             RequestEvent::Release(clearance) => {
                 return deliveries.release_withheld(&self.routing.records, &request, *clearance);
+            }
+            RequestEvent::Renew { permit, is_used } => {
+                return self.renew_claim(&request, *permit, *is_used);
             }
             RequestEvent::Answer(body) => {
                 let records = &mut self.routing.records;
@@ -222,9 +228,8 @@ impl Workers {
                 .of(request)
                 .is_some_and(Delivery::is_unsent)
         {
-            let deliveries = &mut self.dispatchers.deliveries;
-            deliveries.mark_sent(request);
-            let action = deliveries.repeat(&self.routing.records, request)?;
+            self.dispatchers.deliveries.mark_sent(request);
+            let action = self.dispatchers.repeat(&self.routing.records, request)?;
             self.routing.records.actions.extend(action);
         }
         Ok(())

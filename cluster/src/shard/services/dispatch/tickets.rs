@@ -26,7 +26,11 @@ pub(super) fn ticket_for(message: &Message) -> Ticket {
     let request = is_http.then(|| message.body.data().unwrap_or_default());
     Ticket {
         id: message.stamp.id,
-        caller: Caller::new(message.from.as_ref(), message.intent.call_id()),
+        caller: Caller::new(
+            message.from.as_ref(),
+            message.intent.call_id(),
+            &message.body,
+        ),
         origin: (request.as_ref()).map_or_else(String::new, |it| origin_of(it).to_string()),
         is_long: request.as_ref().is_some_and(is_long_request),
         is_open: false,

@@ -62,10 +62,11 @@ function Actions({ batch }: { batch: Batch }): ReactElement | null {
   );
 }
 
-function progressText({ status, selected, succeeded, failed }: Batch): string {
+function progressText({ status, selected, succeeded, failed, skipped }: Batch): string {
   if (status === "running" && selected === 0) return "Selecting instances…";
-  const rest = selected - succeeded - failed;
-  const text = `${formatCount(succeeded)} succeeded, ${formatCount(failed)} failed`;
+  const rest = selected - succeeded - failed - skipped;
+  let text = `${formatCount(succeeded)} succeeded, ${formatCount(failed)} failed`;
+  if (skipped > 0) text += `, ${formatCount(skipped)} skipped (nothing to do)`;
   if (rest === 0) return text;
   if (status === "running") return `${text}, ${formatCount(rest)} remaining`;
   return `${text}, ${formatCount(rest)} not processed`;

@@ -21,6 +21,7 @@ export function BatchProgress({ batch }: { batch: Batch }): ReactElement {
     <Progress.Root size="lg">
       <Progress.Section value={percent(batch.succeeded)} color="green" aria-label="Succeeded" />
       <Progress.Section value={percent(batch.failed)} color="red" aria-label="Failed" />
+      <Progress.Section value={percent(batch.skipped)} color="gray" aria-label="Skipped" />
     </Progress.Root>
   );
 }

@@ -1,4 +1,4 @@
-// The deployed workers of a namespace, and its recent migrations.
+// The deployed workers of a namespace, its releases, and its recent migrations.
 import { Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { Rocket, Upload } from "lucide-react";
@@ -18,6 +18,7 @@ import { useGo } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { workerKind } from "./plan";
 import { RecentMigrations } from "./RecentMigrations";
+import { Releases } from "./Releases";
 
 type Worker = Schemas["DeployedWorkerView"];
 
@@ -103,6 +104,7 @@ export default function DeploysScreen(): ReactNode {
       <Section title="Workers" flush>
         <QueryState query={workers}>{(page) => <Workers workers={page.workers} />}</QueryState>
       </Section>
+      {workers.data && <Releases />}
       {workers.data && <RecentMigrations />}
     </Page>
   );

@@ -16,7 +16,8 @@ export function useCounts(): UseQueryResult<Schemas["CountPage"]> {
 
 /** Adds up the instances of the given workers, optionally only those with one status. */
 export function countOf(workers: Schemas["CountView"][], status?: string | null): number {
-  return workers.reduce((sum, worker) => sum + (status ? (worker.statuses[status] ?? 0) : worker.instances), 0);
+  if (!status) return workers.reduce((sum, worker) => sum + worker.instances, 0);
+  return workers.reduce((sum, worker) => sum + (worker.statuses[status] ?? worker.wait_states?.[status] ?? 0), 0);
 }
 
 /** Returns the workers that the client may list, including child and undeployed workers that have instances. */

@@ -1,13 +1,14 @@
 // The number of instances of each worker, by status.
-import { Text } from "@mantine/core";
+import { Group, Text } from "@mantine/core";
 import type { ReactElement } from "react";
 import type { Schemas } from "../../api/client";
 import { type Column, DataTable } from "../../components/DataTable";
 import { AppLink } from "../../components/links";
 import { Section } from "../../components/Section";
-import { formatCount } from "../../lib/format";
+import { formatCount, plural } from "../../lib/format";
 import { paths } from "../../lib/paths";
 import { countOf, useReadableWorkers } from "../instances/counts";
+import { WAIT_STATES } from "../instances/filters/filter";
 import { STATUS_LABELS } from "./Totals";
 
 type Counts = Schemas["CountView"];
@@ -17,7 +18,7 @@ function countColumn(status: string | undefined, header: string): Column<Counts>
     id: status ?? "total",
     header,
     align: "right",
-    minWidth: 70,
+    minWidth: Math.max(70, 24 + 7 * header.length),
     hideBelow: status === undefined || status === "failed" ? undefined : "sm",
     cell(worker) {
       const count = countOf([worker], status);
@@ -32,6 +33,19 @@ function countColumn(status: string | undefined, header: string): Column<Counts>
   };
 }
 
+function waits({ name, wait_states = {}, early_messages }: Counts): ReactElement {
+  return (
+    <Group gap="0 12px">
+      {WAIT_STATES.filter((status) => wait_states[status]).map((status) => (
+        <AppLink key={status} href={paths.instances({ worker: name, status })}>
+          {formatCount(wait_states[status] ?? 0)} {status}
+        </AppLink>
+      ))}
+      {early_messages != null && <span>{plural(early_messages, "message")} before a start</span>}
+    </Group>
+  );
+}
+
 const COLUMNS: Column<Counts>[] = [
   {
     id: "worker",
@@ -42,8 +56,9 @@ const COLUMNS: Column<Counts>[] = [
   },
   ...STATUS_LABELS.map(([status, label]) => countColumn(status, label)),
   // The node counts cancelled instances as killed, and the filter `killed` includes them.
-  { ...countColumn("killed", "Killed or cancelled"), minWidth: 140 },
+  countColumn("killed", "Killed or cancelled"),
   countColumn(undefined, "Total"),
+  { id: "waits", header: "Waits", grow: 3, minWidth: 120, wrap: true, hideBelow: "md", cell: waits },
 ];
 
 export function WorkerCounts({ workers }: { workers: Counts[] }): ReactElement {

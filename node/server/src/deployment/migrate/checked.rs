@@ -44,7 +44,7 @@ impl CheckedMigration<'_> {
                 self.retry(advanced, &mut all).await?;
             }
             after = page.next;
-            if after.is_none() || self.options.is_sampled {
+            if after.is_none() {
                 return Ok(all);
             }
         }

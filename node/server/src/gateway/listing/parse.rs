@@ -6,6 +6,7 @@ use cluster::query::Label;
 use cluster::query::listing::{Filter, Position};
 use cluster::record::DisplayStatus;
 use transport::{Address, Namespace, ShardId};
+use vm::waiting::WaitState;
 
 use crate::gateway::{Gateway, GatewayError};
 
@@ -30,7 +31,12 @@ impl Gateway {
         filter: &api::InstanceFilter,
     ) -> Result<Filter, GatewayError> {
         let status = filter.status.as_deref();
+        let wait_state = status.and_then(parse_wait_state);
+        if wait_state.is_some() && !self.supports(vm::Semantics::indexes_waits) {
+            return Err(self.upgrade_in_progress());
+        }
         let parsed = Filter {
+            wait_state,
             namespace: namespace.clone(),
             worker: self.worker_name(namespace, filter.worker.as_deref())?,
             status: status.map(parse_status).transpose()?,
@@ -105,7 +111,14 @@ fn program(text: &str) -> Result<String, GatewayError> {
     }
 }
 
+fn parse_wait_state(status: &str) -> Option<WaitState> {
+    WaitState::ALL.into_iter().find(|it| it.as_str() == status)
+}
+
 fn parse_status(status: &str) -> Result<DisplayStatus, GatewayError> {
+    if parse_wait_state(status).is_some() {
+        return Ok(DisplayStatus::Waiting);
+    }
     // Shards store a cancelled run as killed.
     if status == CANCELLED {
         return Ok(DisplayStatus::Killed);
@@ -116,8 +129,9 @@ fn parse_status(status: &str) -> Result<DisplayStatus, GatewayError> {
     {
         return Ok(found);
     }
-    let all = DisplayStatus::ALL.map(DisplayStatus::as_str);
-    let guess = match vm::closest(status, all.into_iter()) {
+    let mut all = DisplayStatus::ALL.map(DisplayStatus::as_str).to_vec();
+    all.extend(WaitState::ALL.map(WaitState::as_str));
+    let guess = match vm::closest(status, all.iter().copied()) {
         Some(guess) => format!(" (did you mean `{guess}`?)"),
         None => String::new(),
     };

@@ -11,11 +11,12 @@ use cluster::query::{
     self, InstanceView, LetterCounts, LetterFilter, QueryError, RequestPage, ServiceBacklog,
     overview,
 };
-use cluster::record::{Activity, Failure, InstanceStatus};
+use cluster::record::{Activity, DisplayStatus, Failure, InstanceStatus};
 use cluster::store::StateRead;
 use sandbox::recording::SourceLine;
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
+use vm::waiting::WaitState;
 
 use crate::gateway::Gateway;
 
@@ -32,6 +33,25 @@ query!(Find -> SearchResult, tags(70, 70), |this, _, reader| {
     listing::search(reader, &this.0)
 });
 
+/// Like [`Find`], for the instances in a wait state. Requires `Semantics::indexes_waits`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FindWaiting(pub Search, pub WaitState);
+
+query!(FindWaiting -> SearchResult, tags(233, 233), |this, _, reader| {
+    let mut search = this.0.clone();
+    search.filter.wait_state = Some(this.1);
+    listing::search(reader, &search)
+});
+
+/// The waits of an instance whose status is `waiting`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct RowWaits {
+    /// Their kind, if the shard has indexed it.
+    pub state: Option<WaitState>,
+    /// Their description, unless the run is too large to decode.
+    pub text: Option<String>,
+}
+
 /// An instance in a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ListRow {
@@ -41,6 +61,9 @@ pub struct ListRow {
     pub labels: vm::Labels,
     /// The line at which its run waits.
     pub waits_at: Option<SourceLine>,
+    /// Its waits. Earlier releases lack them, so [`WaitingRows`] carries them separately.
+    #[serde(skip)]
+    pub waits: RowWaits,
 }
 
 impl ListRow {
@@ -62,6 +85,7 @@ impl ListRow {
             },
             labels: vm::Labels::new(),
             waits_at: None,
+            waits: RowWaits::default(),
         }
     }
 }
@@ -89,9 +113,14 @@ query!(ListRows -> Vec<ListRow>, tags(71, 71), |this, gateway, reader| {
     for address in &this.addresses {
         let found = listing::labelled_instance(reader, address)?;
         if let Some((view, labels)) = found.filter(|(view, _)| this.filter.matches(view)) {
+            let mut waits = RowWaits::default();
+            if view.display_status() == DisplayStatus::Waiting {
+                waits.state = query::waits::state(reader, address)?;
+            }
             rows.push(ListRow {
                 labels,
-                waits_at: this.waits_at(gateway, reader, &view)?,
+                waits_at: this.read_waits(gateway, reader, &view, &mut waits)?,
+                waits,
                 ..ListRow::new(view)
             });
         }
@@ -99,12 +128,23 @@ query!(ListRows -> Vec<ListRow>, tags(71, 71), |this, gateway, reader| {
     Ok(rows)
 });
 
+/// Like [`ListRows`], with the waits of each row. Requires `Semantics::indexes_waits`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct WaitingRows(pub ListRows);
+
+query!(WaitingRows -> Vec<(RowWaits, ListRow)>, tags(234, 234), |this, gateway, reader| {
+    let rows = super::ShardQuery::execute(&this.0, gateway, reader)?.into_iter();
+    Ok(rows.map(|row| (row.waits.clone(), row)).collect())
+});
+
 impl ListRows {
-    fn waits_at(
+    /// Describes the waits of a run in `waits`, and returns their line.
+    fn read_waits(
         &self,
         gateway: &Gateway,
         reader: &dyn StateRead,
         view: &InstanceView,
+        waits: &mut RowWaits,
     ) -> Result<Option<SourceLine>, QueryError> {
         let snapshot = view
             .snapshot
@@ -119,6 +159,7 @@ impl ListRows {
             return Ok(None);
         };
         let run = script::run(&program, snapshot).ok();
+        waits.text = run.as_ref().map(|run| run.describe_waits(&program));
         let started = run.filter(|run| !run.waits_for_slot(&program));
         let line = started.and_then(|run| run.waits_at(&program));
         Ok(line.map(|(source, position)| {

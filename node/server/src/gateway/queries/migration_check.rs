@@ -17,9 +17,9 @@ use vm::migration::{Blocker, Checked, Checker, Difference, Migrated, Plan, waits
 use crate::gateway::Gateway;
 
 /// The number of instances scanned per query.
-pub(super) const PAGE: usize = 256;
+pub(crate) const PAGE: usize = 256;
 /// The work and the size of verdicts after which a query checks no further instance.
-const PAGE_INSTRUCTIONS: u64 = 20_000_000;
+pub(super) const PAGE_INSTRUCTIONS: u64 = 20_000_000;
 const PAGE_BYTES: usize = 2 << 20;
 
 /// The resume location reported for runs that have not executed anything yet.
@@ -68,7 +68,7 @@ pub struct CheckedInstance {
 }
 
 impl CheckedInstance {
-    fn new(
+    pub(super) fn new(
         view: &InstanceView,
         [old, new]: [&Program; 2],
         worker: &vm::Worker,
@@ -125,7 +125,7 @@ query!(CheckMigration -> CheckedPage, tags(160, 160), long, |this, gateway, read
     })
 });
 
-fn unreadable(reason: String) -> QueryError {
+pub(super) fn unreadable(reason: String) -> QueryError {
     QueryError::Corrupt {
         key: b"migration".to_vec(),
         reason,

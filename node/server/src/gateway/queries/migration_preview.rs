@@ -51,11 +51,16 @@ pub struct MigrationPreview {
     /// How the new code differs from the past of that instance. Only `CheckMigration` reports this.
     #[serde(skip)]
     pub differences: Vec<Difference>,
+    /// Why a replay could not move the running handler of such an instance. Only `CheckMigration` reports this.
+    #[serde(skip)]
+    pub handler_obstacle: Option<String>,
 }
 
 impl From<CheckedInstance> for MigrationPreview {
     fn from(mut one: CheckedInstance) -> MigrationPreview {
-        if let Err(Blocker::Handler(_)) = one.to {
+        let mut handler_obstacle = None;
+        if let Err(Blocker::Handler(reason)) = &one.to {
+            handler_obstacle = Some(reason.clone());
             (one.to, one.differences) = (Ok(AFTER_HANDLER.to_owned()), Vec::new());
         }
         MigrationPreview {
@@ -66,6 +71,7 @@ impl From<CheckedInstance> for MigrationPreview {
             examples: vec![one.run.address.key().unwrap_or_default().to_owned()],
             states: one.states,
             differences: one.differences,
+            handler_obstacle,
         }
     }
 }

@@ -26,6 +26,7 @@ macro_rules! query {
     };
 }
 
+pub(crate) mod callers;
 mod details;
 pub(crate) mod expression;
 mod flow;
@@ -35,6 +36,7 @@ pub(crate) mod migration_check;
 pub(crate) mod migration_preview;
 mod programs;
 mod records;
+mod routes;
 pub(crate) mod select;
 mod story_calls;
 pub mod wire;
@@ -55,18 +57,22 @@ use super::Gateway;
 use super::queries::migration_preview::PreviewPage;
 use super::queries::select::{Select, Selected};
 use super::reply_status::{ReplyStatus, reply_status};
+use callers::OldCallers;
 pub use isolation::{Backlogs, Gates, QuotaUsage, StoredBytes};
 pub use listing::{
-    BacklogOf, CountLetters, Find, ListRow, ListRows, Minutes, OpenRequests, Problems,
-    RequestCounts,
+    BacklogOf, CountLetters, Find, FindWaiting, ListRow, ListRows, Minutes, OpenRequests, Problems,
+    RequestCounts, WaitingRows,
 };
 use migration_check::MigrationTarget;
 
 pub use details::{Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
-pub use flow::{Missed, WaitsFor};
+pub use flow::{CountWaits, Missed, Suspects, WaitsFor};
 pub use migration_check::CheckMigration;
-pub use programs::{ProgramsInUse, RecentPrograms, RunningByProgram, SharedProgram};
+pub use programs::{
+    ContentsOf, ProgramsInUse, RecentPrograms, RunningByProgram, SharedProgram, SystemVersion,
+};
 pub use records::{DetailedHistory, ProblemMembers};
+pub use routes::{ActiveRoute, CheckRoute, SetAsideNames};
 pub use story_calls::{CallNames, StoryCalls};
 
 /// A read-only query on a shard's state.

@@ -33,6 +33,14 @@ query!(RunningByProgram -> Option<BTreeMap<ProgramId, u64>>, tags(173, 173), |th
     query::running_by_program(reader, &this.0)
 });
 
+/// Queries the data and the pending work of a worker. Requires semantics version 7.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ContentsOf(pub Address);
+
+query!(ContentsOf -> query::WorkerContents, tags(242, 242), long, |this, _, reader| {
+    query::worker_contents(reader, &this.0)
+});
+
 /// Searches a page of a shard's records for the ids of programs.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ProgramsInUse {
@@ -52,4 +60,12 @@ query!(ProgramsInUse -> (BTreeSet<ProgramId>, Option<Vec<u8>>), tags(172, 172), 
         found.extend(ids.find_iter(record).map(|id| this.programs[id.pattern()]));
     })?;
     Ok((found, next))
+});
+
+/// Queries the version of the responding node's copy of the system state. Earlier releases answer with an error.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SystemVersion;
+
+query!(SystemVersion -> u64, tags(176, 176), |_, gateway, _| {
+    Ok(gateway.system().version)
 });

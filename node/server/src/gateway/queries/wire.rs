@@ -142,15 +142,15 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
     }
     one_of! {
         Instance Instances History Output Computed Message Story Serving Program DeadLetters Sent Received Frame
-        Missed WaitsFor
+        Missed WaitsFor Suspects CountWaits FindWaiting WaitingRows
         Reply PreviewMigration CheckMigration InstancesByStatus Counts LastUntil StepTime
         Backlogs QuotaUsage StoredBytes Gates
         LimitsSince TimeZonesSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
         ScheduledRun Requests InterimCondition
         Mailbox Links RequestBodies SendTimes Deploys LatestRun
         Find ListRows Problems Minutes CountLetters BacklogOf OpenRequests DetailedHistory ProblemMembers
-        SharedProgram RecentPrograms ProgramsInUse RunningByProgram
-        RequestCounts StoryCalls EarlyMessages
+        ContentsOf SharedProgram RecentPrograms ProgramsInUse RunningByProgram ActiveRoute CheckRoute SystemVersion
+        SetAsideNames OldCallers RequestCounts StoryCalls EarlyMessages
     }
 }
 

@@ -50,11 +50,12 @@ impl Credential {
 
     /// Returns the client that the credential currently identifies.
     pub(super) async fn client(&self, access: &Access, rules: &Rules) -> Option<Client> {
-        match self {
+        let client = match self {
             Credential::Token(token) => access.authenticate(rules, token).await,
             Credential::Certificate(certified) => rules.by_certificate(certified.names()),
             Credential::None => None,
-        }
+        };
+        client.map(|client| access.with_aliases(client))
     }
 }
 

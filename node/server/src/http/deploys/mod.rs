@@ -2,5 +2,6 @@
 
 pub(super) mod jobs;
 pub(super) mod programs;
+pub(super) mod releases;
 pub(super) mod schedules;
 pub(super) mod versions;

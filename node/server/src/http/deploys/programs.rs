@@ -6,16 +6,17 @@ use api::{
 };
 use axum::Json;
 use axum::extract::State;
+use axum::http::HeaderMap;
 use cluster::message::ProgramId;
 use compiler::modules::normalize;
 use tracing::Instrument;
 use transport::{Address, Namespace};
 
-use crate::deployment::{Deployed, MigrationOptions, OutdatedInstances, Replaced, Scripts};
+use crate::deployment::{Deployed, OutdatedInstances, Replaced, Request, Scripts, Source};
 use crate::gateway::{Gateway, GatewayError};
 use crate::http::Context;
 use crate::http::authorization::Caller;
-use crate::http::request::{Body, PathParameters, ScriptsBody};
+use crate::http::request::{Body, PathParameters, ScriptsBody, WaitName, delivery};
 
 /// `POST /v1/programs`: compiles and deploys the files. If one does not compile, none is deployed.
 pub(in crate::http) async fn deploy(
@@ -24,124 +25,80 @@ pub(in crate::http) async fn deploy(
     caller: Caller,
     ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<DeployResponse>, GatewayError> {
-    let (namespace, request) = (Namespace::new(path.namespace())?, body.json()?);
-    to_completion(run_deploy(context, namespace, caller, request)).await
+    let namespace = Namespace::new(path.namespace())?;
+    let mut body: DeployRequest = body.json()?;
+    let migrate = body.migrate.take();
+    let mut scripts = scripts(body)?;
+    scripts.requires_decisions = !migrate.as_ref().is_some_and(|migrate| migrate.restart);
+    let request = Request {
+        namespace,
+        source: Source::Scripts(Box::new(scripts)),
+        migrate,
+        client: caller.name().map(str::to_owned),
+        key: None,
+    };
+    apply(context, request).await.map(Json)
 }
 
-/// Runs `work` to its end even if the client disconnects, which would leave some instances on the old program.
-async fn to_completion<T: Send + 'static>(
-    work: impl Future<Output = Result<T, GatewayError>> + Send + 'static,
-) -> Result<T, GatewayError> {
-    let task = tokio::spawn(Box::pin(work).in_current_span());
+/// Runs a deploy or rollback to its end, even if the client disconnects.
+pub(super) async fn apply(
+    context: Context,
+    request: Request,
+) -> Result<DeployResponse, GatewayError> {
+    let task = tokio::spawn(Box::pin(run(context, request)).in_current_span());
     task.await.map_err(|error| GatewayError::Unavailable {
-        detail: format!("the deploy was interrupted; run it again: {error}"),
+        detail: format!("the deploy was interrupted: {error}"),
         unknown: true,
     })?
 }
 
-async fn run_deploy(
-    context: Context,
-    namespace: Namespace,
-    caller: Caller,
-    mut request: DeployRequest,
-) -> Result<Json<DeployResponse>, GatewayError> {
-    let migrate = request.migrate.take();
-    let mut scripts = scripts(request)?;
-    scripts.requires_decisions = !migrate.as_ref().is_some_and(|migrate| migrate.restart);
+async fn run(context: Context, request: Request) -> Result<DeployResponse, GatewayError> {
     let gateway = context.gateway()?;
-    if let Some(migrate) = migrate.as_ref().filter(|migrate| migrate.dry_run) {
-        return dry_run(&context, &namespace, &scripts, migrate).await;
-    }
-    let deployed = context.deployment()?.deploy(&namespace, &scripts).await?;
-    let workers = deployed.workers.clone();
-    context
-        .deployment()?
-        .record_deployer(&namespace, workers, caller.name())
-        .await;
+    let deployment = context.deployment()?;
+    let namespace = &request.namespace;
+    let deploy = deployment.apply(&request).await?;
     let mut moving = Vec::new();
-    let migrated = match migrate.as_ref().filter(|migrate| !migrate.follow) {
-        Some(migrate) => {
-            let options = MigrationOptions::parse(migrate)?;
-            let moves =
-                context
-                    .deployment()?
-                    .migrate(&namespace, &deployed.programs, &options, false);
-            moves.await?
-        }
-        None => {
-            let followed =
-                Box::pin(context.deployment()?.follow(&namespace, &deployed.programs)).await?;
-            for (name, program, instances) in followed.postponed {
-                let job = context.jobs()?.finish_deploy(&name, program, caller.name());
-                moving.push(api::MovingView {
-                    name: name.name().to_owned(),
-                    instances,
-                    job: job.await?,
-                });
-            }
-            followed.migrations
-        }
-    };
-    let mut older = context
-        .deployment()?
-        .outdated_instances(&namespace, &deployed.replaced)
+    for (name, program, instances) in &deploy.postponed {
+        let job = context
+            .jobs()?
+            .finish_deploy(name, *program, request.client.as_deref());
+        moving.push(api::MovingView {
+            name: name.name().to_owned(),
+            instances: *instances,
+            job: job.await?,
+        });
+    }
+    deployment.finish(&deploy).await;
+    let mut older = deployment
+        .outdated_instances(namespace, &deploy.replaced)
         .await;
     older.retain(|older| moving.iter().all(|moving| moving.name != older.name));
-    let named = context
-        .deployment()?
-        .unserved(&namespace, &deployed.programs);
-    let services = gateway.listening(&namespace, named).await;
+    let mut services = Vec::new();
+    if !deploy.is_dry_run() {
+        let named = deployment.unserved(namespace, &deploy.programs);
+        services = gateway.listening(namespace, named).await;
+    }
     let unknown = services
         .iter()
         .filter(|service| service.served != Some(true));
     let unserved = unknown.map(|service| service.name.clone()).collect();
-    let programs = deployed.programs.iter().map(|it| program(gateway, it));
-    Ok(Json(DeployResponse {
+    let programs = deploy.programs.iter().map(|it| program(gateway, it));
+    Ok(DeployResponse {
         programs: programs.collect(),
+        outcome: api::DeployOutcome {
+            releases: deploy.releases(),
+            stranded: deploy.stranded(),
+            notes: deploy.notes,
+            warnings: deploy.warnings,
+        },
         unserved,
-        obsolete: deployed.obsolete,
+        obsolete: deploy.obsolete,
         moving,
         services,
-        replaced: deployed.replaced.into_iter().map(replaced_view).collect(),
+        replaced: deploy.replaced.into_iter().map(replaced_view).collect(),
         older: older.into_iter().map(older_view).collect(),
-        migrated: migrated.into_iter().map(Into::into).collect(),
-    }))
-}
-
-/// Compiles the scripts and previews the migration without deploying.
-async fn dry_run(
-    context: &Context,
-    namespace: &Namespace,
-    scripts: &Scripts,
-    migrate: &MigrateRequest,
-) -> Result<Json<DeployResponse>, GatewayError> {
-    let programs = context.deployment()?.compiled(scripts).await?;
-    context.deployment()?.check_editions(&programs)?;
-    let obsolete = context
-        .deployment()?
-        .review(namespace, scripts, &programs)
-        .await?;
-    let options = MigrationOptions::parse(migrate)?;
-    let (deployment, mut migrated) = (context.deployment()?, Vec::new());
-    if scripts.requires_decisions {
-        migrated = Box::pin(deployment.check_followers(namespace, &programs, true)).await?;
-    }
-    if !migrate.follow {
-        migrated = deployment
-            .migrate(namespace, &programs, &options, true)
-            .await?;
-    }
-    let gateway = context.gateway()?;
-    Ok(Json(DeployResponse {
-        programs: programs.iter().map(|it| program(gateway, it)).collect(),
-        unserved: Vec::new(),
-        services: Vec::new(),
-        replaced: Vec::new(),
-        older: Vec::new(),
-        moving: Vec::new(),
-        obsolete,
-        migrated: migrated.into_iter().map(Into::into).collect(),
-    }))
+        migrated: deploy.migrations.into_iter().map(Into::into).collect(),
+    })
 }
 
 /// `POST /v1/programs/{name}/rollback`: reactivates the worker's previous program.
@@ -149,33 +106,35 @@ pub(in crate::http) async fn rollback(
     State(context): State<Context>,
     path: PathParameters,
     caller: Caller,
+    headers: HeaderMap,
     body: Body,
 ) -> Result<Json<RollbackResponse>, GatewayError> {
-    let request = if body.is_empty() {
+    let migrate = if body.is_empty() {
         MigrateRequest::default()
     } else {
         body.json()?
     };
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    let options = MigrationOptions::parse(&request)?;
-    let (own, worker) = (context.clone(), name.clone());
-    let (program, migrations) = to_completion(async move {
-        let done = own
-            .deployment()?
-            .rollback(&worker, &options, request.dry_run, caller.name());
-        done.await
-    })
-    .await?;
+    let request = Request {
+        namespace: name.namespace().clone(),
+        source: Source::Previous(name.clone()),
+        migrate: Some(migrate),
+        client: caller.name().map(str::to_owned),
+        key: delivery(&headers, WaitName::Commit)?.idempotency_key,
+    };
+    let mut response = apply(context, request).await?;
     let missing = || GatewayError::NotFound(format!("the program has no worker {name}"));
-    let worker = program.worker(name.name()).ok_or_else(missing)?;
+    let mut program = response.programs.pop().ok_or_else(missing)?;
     Ok(Json(RollbackResponse {
         served: DeployedWorkerView {
-            worker: worker_view(gateway, &program, worker),
-            file: program.source().name.clone(),
-            program: program.hash().to_string(),
+            notes: Vec::new(),
+            worker: program.workers.pop().ok_or_else(missing)?,
+            file: program.file,
+            program: program.hash,
         },
-        migrated: migrations.into_iter().map(Into::into).collect(),
+        migrated: response.migrated,
+        outcome: response.outcome,
     }))
 }
 
@@ -211,11 +170,15 @@ pub(in crate::http) async fn show(
 pub(in crate::http) async fn undeploy(
     State(context): State<Context>,
     path: PathParameters,
+    caller: Caller,
 ) -> Result<Json<DeployedWorkerView>, GatewayError> {
-    let shown = show(State(context.clone()), path.clone()).await?;
+    let mut shown = show(State(context.clone()), path.clone()).await?;
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    context.deployment()?.undeploy(&name).await?;
+    let deployment = context.deployment()?;
+    let removed = [name.name().to_owned()];
+    shown.notes = deployment.removal_notes(name.namespace(), &removed).await;
+    deployment.undeploy(&name, caller.name()).await?;
     Ok(shown)
 }
 
@@ -227,6 +190,7 @@ async fn served(
     let program = gateway.program(id, name).await?;
     let worker = program.worker(name.name());
     Ok(worker.map(|found| DeployedWorkerView {
+        notes: Vec::new(),
         worker: worker_view(gateway, &program, found),
         file: program.source().name.clone(),
         program: id.to_string(),
@@ -240,6 +204,8 @@ fn worker_view(
 ) -> WorkerView {
     WorkerView {
         name: worker.name.clone(),
+        present_name: (worker.present_name() != worker.name)
+            .then(|| worker.present_name().to_owned()),
         daemon: worker.options.daemon,
         keyed: worker.options.keyed(),
         reactive: worker.options.reactive,
@@ -321,7 +287,10 @@ pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, Gatewa
 }
 
 fn program(gateway: &Gateway, deployed: &Deployed) -> ProgramView {
-    let workers = deployed.program.workers().filter(|worker| worker.exported);
+    let workers = deployed
+        .program
+        .workers()
+        .filter(|it| deployed.deploys(&it.name));
     ProgramView {
         hash: deployed.program.hash().to_string(),
         file: deployed.file.clone(),

@@ -70,7 +70,7 @@ pub(in crate::http) async fn moment(
     let story = request.story.as_deref().map(str::parse).transpose();
     let when = request.at.as_deref().map(str::parse).transpose();
     let selection = CutSelection {
-        instances: named(&namespace, &request.instances)?,
+        instances: named(&context, &namespace, &request.instances)?,
         story: story.map_err(|error: IdError| GatewayError::BadRequest(error.to_string()))?,
         when: when.map_err(GatewayError::BadRequest)?,
     };
@@ -98,9 +98,15 @@ pub(in crate::http) async fn moment(
 }
 
 /// Parses `NAME/KEY` addresses.
-fn named(namespace: &Namespace, texts: &[String]) -> Result<Vec<Address>, GatewayError> {
+fn named(
+    context: &Context,
+    namespace: &Namespace,
+    texts: &[String],
+) -> Result<Vec<Address>, GatewayError> {
+    let gateway = context.gateway()?;
     let named = texts.iter();
-    let named = named.map(|text| Address::parse(namespace.clone(), text));
+    let named =
+        named.map(|text| Address::parse(namespace.clone(), text).map(|it| gateway.stored(it)));
     let instances = named.collect::<Result<Vec<_>, _>>()?;
     match instances.iter().find(|address| address.key().is_none()) {
         Some(bare) => {
@@ -136,7 +142,7 @@ pub(in crate::http) async fn record(
 ) -> Result<Response, GatewayError> {
     let request: RecordRequest = body.json()?;
     let namespace = Namespace::new(path.namespace())?;
-    let mut instances = named(&namespace, &request.instances)?;
+    let mut instances = named(&context, &namespace, &request.instances)?;
     instances.dedup();
     recorded(&context, &caller, instances, &request).await
 }

@@ -95,18 +95,16 @@ pub(in crate::http) async fn count(
     path: PathParameters,
     Parameters(parameters): Parameters<CountParameters>,
 ) -> Result<Json<DeadLetterCounts>, GatewayError> {
+    let gateway = context.gateway()?;
+    let namespace = Namespace::new(path.namespace())?;
     let filter = LetterFilter {
-        namespace: Namespace::new(path.namespace())?,
-        to: parameters.to,
+        to: parameters.to.map(|to| gateway.stored_text(&namespace, &to)),
+        namespace,
         code: parameters.code,
         since_ms: parameters.since_ms,
         before_ms: parameters.before_ms,
     };
-    context
-        .gateway()?
-        .count_dead_letters(filter)
-        .await
-        .map(Json)
+    gateway.count_dead_letters(filter).await.map(Json)
 }
 
 /// `GET /v1/dead-letters/{shard}/{number}`

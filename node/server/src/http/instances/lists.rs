@@ -6,6 +6,7 @@ use api::{CountPage, CountView, InstanceFilter, InstanceOrder, InstancePage};
 use axum::Json;
 use axum::extract::State;
 use cluster::query::listing::Order;
+use cluster::record::DisplayStatus;
 use serde::Deserialize;
 use transport::Namespace;
 
@@ -18,6 +19,7 @@ use crate::http::{Context, views};
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct ListParameters {
     /// The status: `waiting`, `paused`, `backing-off`, `suspended`, `completed`, `failed`, `killed` or `cancelled`.
+    /// `idle`, `sleeping`, `calling`, `queued`, `retrying` and `deadlocked` each select a part of `waiting`.
     status: Option<String>,
     /// The required labels, in query string syntax: `status=paid&city=Bern`.
     #[serde(rename = "where")]
@@ -115,7 +117,8 @@ async fn page(
     let mut instances = Vec::with_capacity(list.rows.len());
     for row in list.rows {
         let shard = gateway.shard_of(&row.view.address)?;
-        instances.push(views::summary(row, shard));
+        let present_name = gateway.present_name(&row.view.address);
+        instances.push(views::summary(row, shard, present_name));
     }
     Ok(Json(InstancePage {
         instances,
@@ -130,15 +133,33 @@ pub(in crate::http) async fn count(
     path: PathParameters,
 ) -> Result<Json<CountPage>, GatewayError> {
     let namespace = Namespace::new(path.namespace())?;
-    let workers = context.gateway()?.instance_counts(&namespace).await?;
-    let workers = workers.into_iter().map(|(name, counts)| {
+    let gateway = context.gateway()?;
+    let mut workers = gateway.instance_counts(&namespace).await?;
+    let waits = gateway.wait_counts(&namespace).await?;
+    // A workflow can have early messages before its first instance.
+    for (name, _) in waits.iter().flatten() {
+        workers.entry(name.clone()).or_default();
+    }
+    let workers = workers.into_iter().map(|(name, mut counts)| {
+        let waits = waits
+            .as_ref()
+            .map(|all| all.get(&name).copied().unwrap_or_default());
+        let waiting = *counts.of(DisplayStatus::Waiting);
+        let states = waits.iter().flat_map(|it| it.by_state(waiting));
         let nonzero = counts.all().filter(|(_, count)| *count > 0);
         let statuses =
             nonzero.map(|(status_filter, count)| (status_filter.as_str().to_owned(), count));
         CountView {
             name: name.name().to_owned(),
+            present_name: gateway.present_name(&name),
             instances: counts.all().map(|(_, count)| count).sum(),
             statuses: statuses.collect(),
+            wait_states: states
+                .map(|(state, count)| (state.as_str().to_owned(), count))
+                .collect(),
+            early_messages: waits
+                .map(|it| it.early_messages())
+                .filter(|count| *count > 0),
         }
     });
     Ok(Json(CountPage {

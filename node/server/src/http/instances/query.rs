@@ -1,12 +1,13 @@
 //! `GET /v1/workers/{name}/{key}/query/{query}?args=[…]`: calls a function of the worker's `query` option on an
 //! instance's state, or a getter of its class.
 //!
-//! A query changes nothing and is not logged. For an ended instance it uses the final state.
+//! A query changes nothing and is not logged. For an ended instance it uses the final state, which a deleted actor lacks.
 
 use api::{JsonText, QueryResultView};
 use axum::Json;
 use axum::extract::State;
 use cluster::engine::script;
+use cluster::outcome::Rejection;
 use serde::Deserialize;
 use vm::{Data, Program};
 
@@ -62,6 +63,13 @@ pub(in crate::http) async fn run(
         let arguments = arguments.as_array().unwrap_or_default();
         let target = (address.name(), query.as_str());
         let result = match cached.or_else(|| script::run(&program, &snapshot?).ok()) {
+            Some(run) if run.is_deleted() => {
+                let message = format!("{address} has deleted itself; a message creates it again");
+                return Err(GatewayError::Refused(Rejection::new(
+                    cluster::codes::UNKNOWN_INSTANCE,
+                    message,
+                )));
+            }
             Some(run) => run.query(&program, &query, arguments, &limits),
             None => program.query(target, Data::Undefined, arguments, &limits),
         };

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::{CallErrorView, CallView};
-use cluster::BuiltIn;
 use cluster::command::{CallRequest, Command};
 use cluster::dispatch::CallAction;
 use cluster::engine::script;
+use cluster::outcome::Rejection;
 use cluster::query::InstanceView;
 use cluster::query::calls::RequestStatus;
 use cluster::record::{DisplayStatus, HistoryRecord, InstanceStatus, RequestState, TurnInput};
+use cluster::{BuiltIn, codes};
 use transport::Address;
 use vm::Semantics;
 use vm::{CallId, Data, Worker};
@@ -161,7 +162,8 @@ impl Inspection {
         let calls = run.map(|run| calls_by_id(caller, &run));
         let Some((call, service)) = calls.and_then(|mut calls| calls.remove(id)) else {
             return Err(GatewayError::NotFound(format!(
-                "{caller} has no open call `{id}`; `troupe get {caller}` shows its open calls"
+                "{caller} has no open call `{id}`; `troupe get {quoted_caller}` shows its open calls",
+                quoted_caller = crate::terminal::shell_word(&caller.to_string())
             )));
         };
         // A step records its answer, so a mistake could not be corrected.
@@ -180,27 +182,83 @@ impl Inspection {
             .await
     }
 
-    /// Resends the calls of an instance that are backing off.
-    pub(crate) async fn retry_calls(&self, caller: &Address) -> Result<(), GatewayError> {
+    /// Makes the calls and steps of an instance that are backing off try again now. Returns whether there were any.
+    pub(crate) async fn end_backoffs(&self, caller: &Address) -> Result<bool, GatewayError> {
         let (view, Some(run), _) = self.running(caller).await? else {
-            return Ok(());
+            return Ok(false);
         };
-        let (calls, delivery) = (calls_by_id(caller, &run), Delivery::default());
-        for shown in self.open_calls(&view, &run).await {
-            if shown.status == "backing-off"
-                && let Some((call, service)) = calls.get(&shown.id)
-            {
-                match self
-                    .act_on_call((caller, *call, service), CallAction::Retry, &delivery)
-                    .await
-                {
-                    // Its backoff has ended in the meantime.
-                    Err(GatewayError::NotFound(_)) => {}
-                    result => result?,
+        let refusal =
+            |code: &str, message: &str| GatewayError::Refused(Rejection::new(code, message));
+        let mut calls = Vec::new();
+        for (service, open) in calls_by_service(caller, &run) {
+            // Unlike `open_calls`, this fails if the shard is slow, so that no backoff is overlooked.
+            let shard = self.gateway.shard_of(holder(caller, &service))?;
+            let requests = self.gateway.read(shard, Requests(open.clone())).await?;
+            for (call, request) in open.into_iter().zip(requests) {
+                if request.is_some_and(|it| matches!(it.state, RequestState::BackingOff(_))) {
+                    calls.push((call, service.clone()));
                 }
             }
         }
-        Ok(())
+        let mut steps = run.backoff_ids();
+        let step_count = steps.len();
+        if !self.gateway.supports(Semantics::counts_bulk_effects) {
+            steps = run.backing_off_calls().iter().map(|it| it.call).collect();
+        }
+        let has_unreachable_step = steps.len() < step_count;
+        calls.extend(steps.into_iter().map(|call| (call, caller.clone())));
+        let delivery = Delivery::default();
+        let mut has_retried = false;
+        for (call, service) in calls {
+            match self
+                .act_on_call((caller, call, &service), CallAction::Retry, &delivery)
+                .await
+            {
+                Ok(()) => has_retried = true,
+                // Its backoff has ended in the meantime.
+                Err(GatewayError::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        if has_unreachable_step {
+            let message = "a step that has no failed request keeps waiting; retry after the upgrade has finished";
+            return Err(refusal(codes::SEMANTICS, message));
+        }
+        if view.display_status() == DisplayStatus::Suspended {
+            let message = "the run is suspended; resume it instead";
+            return Err(refusal(codes::NOT_RESUMED, message));
+        }
+        Ok(has_retried)
+    }
+
+    /// Returns whether a run starts as soon as its worker's `limit` has a free slot. A paused one does not, and may
+    /// already hold a slot. A parent counts if even its oldest child is such a run.
+    pub(crate) async fn starts_with_free_slot(
+        &self,
+        instance: &Address,
+    ) -> Result<bool, GatewayError> {
+        let (view, Some(run), _) = self.running(instance).await? else {
+            return Ok(false);
+        };
+        let program = self.gateway.program(view.program, instance).await?;
+        if let Some(child) = run.awaited_children().into_iter().next() {
+            let child = Address::new(instance.namespace().clone(), child.name, child.key)?;
+            return Box::pin(self.starts_with_free_slot(&child)).await;
+        }
+        Ok(view.display_status() == DisplayStatus::Waiting && run.waits_for_slot(&program))
+    }
+
+    /// Returns whether an instance is an actor that has nothing to cancel.
+    pub(crate) async fn is_idle_actor(&self, instance: &Address) -> Result<bool, GatewayError> {
+        let (view, Some(run), _) = self.running(instance).await? else {
+            return Ok(false);
+        };
+        let program = self.gateway.program(view.program, instance).await?;
+        Ok(program.edition().has_workflows()
+            && !run.is_workflow(&program)
+            && !run.has_running_handler()
+            && view.display_status() == DisplayStatus::Waiting
+            && run.waiting(&program).state == vm::waiting::WaitState::Idle)
     }
 
     async fn act_on_call(

@@ -59,7 +59,8 @@ pub(super) fn select(
     if clusters.len() > 1 {
         let clusters = Vec::from_iter(clusters).join(", ");
         bail!(
-            "E-backup-storage: {prefix} has backups of several clusters ({clusters}); pass the URL of one from `troupe restore --list {prefix}`"
+            "E-backup-storage: {prefix} has backups of several clusters ({clusters}); pass the URL of one from `troupe restore --list {quoted_prefix}`",
+            quoted_prefix = crate::output::shell_word(&prefix)
         );
     }
     candidates.sort_by_key(|one| one.stored.at_ms);

@@ -139,8 +139,13 @@ fn print_restored(
         });
     }
     output::line(&format!(
-        "restored {} ({}) from cut {} of {}\nstart it with: troupe node --data {data} --cluster {}",
-        restored.name, restored.cluster, from.cut, from.made_at, restored.name
+        "restored {} ({}) from cut {} of {}\nstart it with: troupe node --data {quoted_data} --cluster {}",
+        restored.name,
+        restored.cluster,
+        from.cut,
+        from.made_at,
+        restored.name,
+        quoted_data = output::shell_word(&data)
     ));
     if restored.is_paused {
         output::line(

@@ -58,7 +58,8 @@ fn check(view: &BacklogView) -> Option<Check> {
     };
     let sender = view.sender.as_ref().filter(|sender| *sender != name);
     let from = sender.map_or_else(String::new, |sender| format!(", the newest from {sender}"));
-    let cause = sender.unwrap_or(name);
+    let cause = crate::output::shell_word(sender.unwrap_or(name));
+    let name = crate::output::shell_word(name);
     let stop = format!(
         "if this is unintended, pause it with `troupe pause --all {cause}{flag}` or stop it with `troupe kill \
          --all {cause}{flag}`"

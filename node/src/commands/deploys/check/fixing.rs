@@ -162,7 +162,7 @@ fn print_status(arguments: &CheckArguments, line: &str) {
     match arguments.output {
         // Standard output is reserved for the JSON.
         Output::Json => eprintln!("{line}"),
-        Output::Table => output::line(line),
+        Output::Table => output::source(line),
     }
 }
 

@@ -146,6 +146,6 @@ fn retries_note(compiled: &Compiled) -> Option<String> {
 
 pub(in crate::commands) fn print(rejected: &Rejected) {
     for diagnostic in rejected.rendered(output::colours()) {
-        eprintln!("{diagnostic}\n");
+        output::styled_note(&format!("{diagnostic}\n"));
     }
 }

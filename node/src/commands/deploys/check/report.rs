@@ -59,7 +59,10 @@ impl DiagnosticReport {
 
     pub(super) fn print(&self) {
         for (sources, diagnostic) in self.all() {
-            eprintln!("{}\n", diagnostic.render(sources, output::colours()));
+            output::styled_note(&format!(
+                "{}\n",
+                diagnostic.render(sources, output::colours())
+            ));
         }
         for note in &self.notes {
             eprintln!("note: {note}");
@@ -73,7 +76,7 @@ impl DiagnosticReport {
             .map(|(sources, diagnostic)| diagnostic_json(sources, diagnostic))
             .collect();
         let workers = programs.iter().flat_map(Program::workers);
-        let workers: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
+        let workers: Vec<&str> = workers.map(vm::WorkerDefinition::present_name).collect();
         json!({
             "errors": self.errors(),
             "lints": self.lints(),

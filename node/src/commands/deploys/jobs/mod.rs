@@ -89,6 +89,10 @@ pub(in crate::commands) fn complete_batch(
 }
 
 fn start_batch(client: &Client, request: &StartBatch) -> anyhow::Result<BatchView> {
+    // A node of an earlier release would accept an empty filter.
+    if let Some(filter) = &request.filter {
+        filter.require_conditions().map_err(anyhow::Error::msg)?;
+    }
     if let Some(worker) = request.filter.as_ref().and_then(|it| it.worker.as_ref()) {
         anyhow::ensure!(
             !is_unknown(client, worker),

@@ -86,8 +86,12 @@ impl Job for BatchView {
         if self.dry_run {
             format!("{} selected", self.selected)
         } else {
+            let skipped = match self.skipped {
+                0 => String::new(),
+                count => format!(", {count} skipped (nothing to do)"),
+            };
             format!(
-                "{} selected, {} succeeded, {} failed",
+                "{} selected, {} succeeded, {} failed{skipped}",
                 self.selected, self.succeeded, self.failed
             )
         }
@@ -95,6 +99,11 @@ impl Job for BatchView {
 
     fn print_result(&self) {
         output::line(&format!("{}: {}", self.title(), self.progress()));
+        if self.action == api::BatchAction::Retry && self.skipped > 0 {
+            eprintln!(
+                "hint: `retry` only ends backoffs; `troupe resume NAME/KEY` continues a failed workflow without repeating its steps"
+            );
+        }
         if self.dry_run && !self.examples.is_empty() {
             output::line(&format!("for example {}", self.examples.join(", ")));
         }
@@ -116,6 +125,9 @@ impl Job for BatchView {
                 ]
             });
             output::table(&["instance", "code", "error"], rows);
+            if self.failed > self.failures.len() as u64 {
+                eprintln!("only the first {} failures are shown", self.failures.len());
+            }
         }
     }
 

@@ -40,7 +40,8 @@ fn interact(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
     let is_terminal = std::io::stdin().is_terminal();
     let prompt = |session: &Session| {
         if is_terminal {
-            eprint!("{}> ", session.position());
+            let prompt = format!("{}> ", session.position());
+            eprint!("{}", server::terminal::escape(&prompt));
             drop(std::io::stderr().flush());
         }
     };

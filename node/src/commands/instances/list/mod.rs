@@ -2,8 +2,9 @@
 
 pub(in crate::commands) mod overview;
 
-use api::{CountPage, DeployedWorkerPage, InstancePage};
+use api::{CountPage, DeployedWorkerPage, InstancePage, InstanceSummary};
 use cluster::record::DisplayStatus;
+use vm::waiting::WaitState;
 
 use crate::arguments::{ListArguments, Output};
 use crate::client::{Client, segment, with_query};
@@ -48,22 +49,7 @@ pub(in crate::commands) fn run(arguments: &ListArguments) -> anyhow::Result<()> 
         }
         eprintln!("{}", empty_message(arguments));
     }
-    let rows = all.instances.iter().map(|instance| {
-        vec![
-            output::fitting(&format!("{}/{}", instance.name, instance.key), 60),
-            instance.status.clone(),
-            instance.step.to_string(),
-            instance.shard.to_string(),
-            timestamps::iso(instance.started_ms),
-        ]
-    });
-    // The default table keeps its four columns, which scripts may parse.
-    let columns = if arguments.order.is_some() { 5 } else { 4 };
-    let rows = rows.map(|row: Vec<String>| row[..columns].to_vec());
-    output::table(
-        &["instance", "status", "step", "shard", "started"][..columns],
-        rows,
-    );
+    print_instances(&all.instances, arguments.order.is_some());
     if all.next.is_some() {
         eprintln!("more results are available; raise --limit");
     }
@@ -71,6 +57,32 @@ pub(in crate::commands) fn run(arguments: &ListArguments) -> anyhow::Result<()> 
         eprintln!("{INDEXING}");
     }
     Ok(())
+}
+
+/// Newer columns come last, because scripts may parse the others by position.
+fn print_instances(instances: &[InstanceSummary], has_times: bool) {
+    let has_waits = instances.iter().any(|it| it.waiting_for.is_some());
+    let mut heading = vec!["instance", "status", "step", "shard"];
+    heading.extend(has_times.then_some("started"));
+    if has_waits {
+        heading.extend(["state", "waits for"]);
+    }
+    let rows = instances.iter().map(|instance| {
+        let name = instance.present_name.as_ref().unwrap_or(&instance.name);
+        let mut row = vec![
+            output::fitting(&format!("{name}/{}", instance.key), 60),
+            instance.status.clone(),
+            instance.step.to_string(),
+            instance.shard.to_string(),
+        ];
+        row.extend(has_times.then(|| timestamps::iso(instance.started_ms)));
+        if has_waits {
+            let cells = [&instance.wait_state, &instance.waiting_for];
+            row.extend(cells.map(|it| output::fitting(it.as_deref().unwrap_or("-"), 60)));
+        }
+        row
+    });
+    output::table(&heading, rows);
 }
 
 /// Returns the path of the list, with its filter and order.
@@ -149,7 +161,8 @@ fn empty_message(arguments: &ListArguments) -> String {
 fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
     let mut page: CountPage = client.get("/instances/counts")?;
     if let Some(name) = &arguments.name {
-        page.workers.retain(|worker| worker.name == *name);
+        page.workers
+            .retain(|worker| worker.name == *name || worker.present_name.as_ref() == Some(name));
     }
     if arguments.client.output == Output::Json {
         return output::json(&page);
@@ -160,13 +173,21 @@ fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
     let statuses = statuses.map(DisplayStatus::as_str);
     let rows = page.workers.iter().map(|worker| {
         let count = |status: &str| worker.statuses.get(status).map_or(0, |count| *count);
-        let mut row = vec![worker.name.clone(), worker.instances.to_string()];
+        let name = worker.present_name.as_ref().unwrap_or(&worker.name);
+        let mut row = vec![name.clone(), worker.instances.to_string()];
         row.extend(statuses.map(|status| count(status).to_string()));
+        let states = WaitState::ALL.map(WaitState::as_str).into_iter();
+        let states = states.filter_map(|it| Some(format!("{} {it}", worker.wait_states.get(it)?)));
+        let early = worker
+            .early_messages
+            .map(|it| output::count(it as usize, "early message"));
+        row.push(states.chain(early).collect::<Vec<_>>().join(", "));
         row
     });
     let heading: Vec<&str> = ["worker", "instances"]
         .into_iter()
         .chain(statuses)
+        .chain(["waits"])
         .collect();
     output::table(&heading, rows);
     Ok(())
@@ -182,7 +203,7 @@ fn deployed(client: &Client, form: Output) -> anyhow::Result<()> {
     }
     let rows = page.workers.iter().map(|served| {
         let row = vec![
-            served.worker.name.clone(),
+            served.worker.shown_name().to_owned(),
             served.worker.kind().to_owned(),
             served.file.clone(),
             served.program[..12].to_owned(),

@@ -1,9 +1,10 @@
 //! `troupe problems` and `troupe activity`: the failures and the activity of a namespace or worker.
 
-use api::{ActivityPage, ProblemPage};
+use api::{ActivityPage, CountPage, ProblemPage};
 
 use crate::arguments::{ActivityArguments, Output, ProblemsArguments};
 use crate::client::{Client, with_query};
+use crate::commands::instances::unblock;
 use crate::{output, timestamps};
 
 /// The maximum length of an error message in the table, in characters.
@@ -50,6 +51,9 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
             rows,
         );
     }
+    print_deadlocks(arguments, &page);
+    print_dead_letters(arguments, &client);
+    print_queues(arguments, &client);
     // This may explain failures whose errors hide their cause. Not every token may read it.
     let cluster = client.get::<api::ClusterView>("/cluster");
     for node in cluster.into_iter().flat_map(|it| it.nodes) {
@@ -68,6 +72,60 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
         eprintln!("{}", super::INDEXING);
     }
     Ok(())
+}
+
+fn print_deadlocks(arguments: &ProblemsArguments, page: &ProblemPage) {
+    for group in page.problems.iter().filter(|it| it.status == "deadlocked") {
+        if let Some(key) = group.examples.first() {
+            let hint = unblock::hint(&arguments.client, &group.worker, key);
+            output::line(&format!("hint: {}; {hint}", group.message));
+        }
+    }
+}
+
+/// A dead letter can outlast the problem of its instance, or have no instance, like a message that no start followed.
+fn print_dead_letters(arguments: &ProblemsArguments, client: &Client) {
+    let path = with_query("/dead-letters/counts", [("to", arguments.name.clone())]);
+    let Ok(counts) = client.get::<api::DeadLetterCounts>(&path) else {
+        return;
+    };
+    let bound = if counts.is_more { "at least " } else { "" };
+    for group in &counts.groups {
+        let letters = output::count(group.letters as usize, "dead letter");
+        let word = output::shell_word(&group.worker);
+        eprintln!(
+            "warning: {} has {bound}{letters} with {}; see `troupe dead-letters list --to {word}`",
+            group.worker, group.code
+        );
+    }
+}
+
+/// Mentions the work that has not begun. It is often normal, so it forms no group.
+fn print_queues(arguments: &ProblemsArguments, client: &Client) {
+    let counts = client.get::<CountPage>("/instances/counts");
+    for worker in counts.into_iter().flat_map(|it| it.workers) {
+        let name = worker.present_name.as_ref().unwrap_or(&worker.name);
+        if arguments
+            .name
+            .as_ref()
+            .is_some_and(|it| it != name && *it != worker.name)
+        {
+            continue;
+        }
+        let word = output::shell_word(name);
+        if let Some(queued) = worker.wait_states.get("queued") {
+            let runs = output::count(*queued as usize, "run");
+            eprintln!(
+                "note: {name} has {runs} queued for its `limit`; see `troupe list {word} --status queued`"
+            );
+        }
+        if let Some(early) = worker.early_messages {
+            let messages = output::count(early as usize, "message");
+            eprintln!(
+                "note: {name} has {messages} waiting for a start; see `troupe mailbox {word} --early`"
+            );
+        }
+    }
 }
 
 pub(in crate::commands) fn activity(arguments: &ActivityArguments) -> anyhow::Result<()> {

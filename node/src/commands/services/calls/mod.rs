@@ -57,9 +57,10 @@ fn only_call(client: &Client, instance: &str) -> anyhow::Result<String> {
         [call] => Ok(call.id.clone()),
         [] => bail!("{instance} has no pending service call"),
         calls => bail!(
-            "{instance} has {} pending calls\nhint: choose one with `--call ID`; `troupe get {instance}` shows \
+            "{instance} has {} pending calls\nhint: choose one with `--call ID`; `troupe get {quoted_instance}` shows \
              the ids",
-            calls.len()
+            calls.len(),
+            quoted_instance = output::shell_word(instance)
         ),
     }
 }

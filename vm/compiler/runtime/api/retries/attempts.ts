@@ -1,12 +1,14 @@
 // Sends one attempt of a request.
 
+import { rememberCalledBug } from "../errors.ts";
 import { headersOf } from "../contents.ts";
+import { isRevived, resumes } from "../operator.ts";
 import { inherited, option } from "../options.ts";
 import type { Message } from "../records.ts";
 import { saveWrite } from "../results.ts";
-import { scopeOfWrites } from "../tasks.ts";
+import { scheduler, scopeOfWrites } from "../tasks.ts";
 import type { Request } from "./records.ts";
-import { beginAttempt, endAttempt, recall } from "./states.ts";
+import { beginAttempt, endAttempt, recall, reopen } from "./states.ts";
 
 /** The most that is stored of a streamed response. A later try sends the request of a longer one again, with its key. */
 const PARTS_BYTES_MAX = 1 << 20;
@@ -54,7 +56,10 @@ function receive(request: Request, call: Promise<unknown>, value: unknown, isThr
     state.parts.all = undefined;
     if (request.listener?.current?.timerFiredAt === Date.now()) value = TIMED_OUT;
   }
+  if (isThrown) rememberCalledBug(value);
   endAttempt(request, state, value, isThrown);
+  // One resume covers all the replies that the run has held. Nothing may take the bug for a recorded refusal later either.
+  if (isThrown && !isRevived && (state.resumes !== resumes || !request.listener) && scheduler("calledBug", value) === "rolled back") reopen(request);
   if (step.journal) request.answeredAt = ++step.journal.events;
 }
 
@@ -79,7 +84,9 @@ export function sendAttempt(request: Request): void {
   );
   beginAttempt(request, call, end);
   if (isRead) return;
-  step.caller.frame.hasRequests = true;
+  const { frame } = step.caller;
+  frame.hasRequests = true;
+  frame.writes = (frame.writes ?? 0) + 1;
   if (!isResent) saveWrite(step);
 }
 

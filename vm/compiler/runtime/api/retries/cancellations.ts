@@ -1,38 +1,24 @@
-// Remembers the writes that a cancellation has cut off. An SDK takes that error for a broken connection, and retries from a timer
-// while the cancelled code is still running its `finally` blocks.
+// Keeps a cancellation from leaving a queue or a lock taken, and stops for an operator if an undo waits for one nevertheless.
 
-import type { Frame, Outgoing } from "../records.ts";
-import { identify, identityOf } from "./identity.ts";
-import type { Listener, Request } from "./records.ts";
+import { existingTask, outlivedTry } from "../tasks.ts";
+import type { Try } from "./records.ts";
 
-/** The number of keys that a frame remembers. */
-const KEYS_MAX = 256;
+const STUCK = "it awaits a promise that nothing can settle; if a cancellation has left a queue or a lock taken, release that in `finally`";
 
-export function noteCancelled({ current }: Listener, request: Request): void {
-  if (request.isRead) return;
-  if (current?.step.scope) {
-    (current.cancelled ??= []).push(request);
-  } else if (request.libraryKey !== undefined) {
-    const keys = (request.step.caller.frame.cancelledKeys ??= new Set());
-    if (keys.size >= KEYS_MAX) keys.delete(keys.values().next().value!);
-    keys.add(request.libraryKey);
-  }
-}
+/** The running tries of undos, and of the steps that undos must first finish. */
+export const undoing = new Set<Try>();
 
-/** Returns the cancelled writes that a new request of the same try may repeat. */
-export function cancelledLike({ current, outlived, outgoing }: Listener): Request[] {
-  return [...(current?.cancelled ?? []), ...(outlived?.cancelled ?? [])].filter(it => it.kind === outgoing.kind && !it.listener);
-}
+/**
+ * Returns the cancellation to throw again at the end of a `catch` block after which its function only cleans up. Inside a step, that
+ * code runs first, because limiters such as `p-limit` free their slot there. Outside, it would start the next step of a cancelled run.
+ */
+runtime.beforeCleanup = function beforeCleanup(cancellation: unknown): unknown {
+  if (cancellation === undefined) return undefined;
+  const current = (outlivedTry() ?? existingTask()?.attempt) as Try | undefined;
+  return current?.journal ? undefined : cancellation;
+};
 
-function isRetryOf(request: Request, outgoing: Outgoing): boolean {
-  const mayRetry = outgoing.libraryKey === undefined ? request.isWithdrawn === true : outgoing.libraryKey === request.libraryKey;
-  return mayRetry && identityOf(request).contents === identify(outgoing).contents;
-}
-
-/** Returns whether a request retries one that must stay cancelled. */
-export function isCancelled(frame: Frame, listener: Listener): boolean {
-  const { current, outgoing } = listener;
-  // Another try repeats the random values, and so the keys, of the cancelled one.
-  if (!current?.replay && frame.cancelledKeys?.has(outgoing.libraryKey!)) return true;
-  return cancelledLike(listener).some(request => isRetryOf(request, outgoing));
-}
+/** The scheduler calls this before it ends a cancellation whose undos no input can continue. */
+runtime.stuck = function stuck(): void {
+  for (const current of undoing) current.end?.({ by: "stuck", error: new Error(STUCK) });
+};

@@ -3,6 +3,7 @@
 // Each value belongs to the request or inner step that follows it. A value is never sent with other contents than the first
 // time: if a try makes another write from repeated values, `replan` makes the function start again with fresh ones.
 
+import { countUse } from "../tasks.ts";
 import type { Drawer, Draws, Freshness, Journal, Replay, Request, Try } from "./records.ts";
 import { hasSucceeded } from "./states.ts";
 
@@ -25,6 +26,7 @@ function isRequest(drawer: Drawer): drawer is Request {
 
 function recordedValue(current: Try, replay: Replay, source: string): unknown {
   const { drawers, cursors } = replay;
+  countUse(replay, source);
   while (drawers.at(-1)?.usedIn === current.number) drawers.pop();
   const isClock = source.startsWith("clock");
   // Concurrent code can draw for several requests before it makes the first.
@@ -39,7 +41,7 @@ function recordedValue(current: Try, replay: Replay, source: string): unknown {
     if (at < 0 || drawer.usedIn === current.number) continue;
     cursor[source] = at + 1;
     cursors.set(drawer, cursor);
-    if (draws.fresh && isFresh(draws, at, draws.fresh)) return undefined;
+    if (draws.values[at] === undefined || isFresh(draws, at, draws.fresh)) return undefined;
     replay.lenders.add(drawer);
     if (isClock) replay.clock = { value: draws.values[at], at: Date.now() };
     return draws.values[at];
@@ -106,6 +108,18 @@ export function renewDraws(journal: Journal): void {
 export function hasForeignNonce({ number }: Try, { lenders }: Replay, request: Request): boolean {
   if (request.state.is === "answered" || !request.identity!.isSigned) return false;
   return [...lenders].some(lender => lender.usedIn !== number && isRequest(lender) && lender.identity?.isSigned);
+}
+
+/**
+ * Forgets the random values that an earlier try had needed for a write, and that this one has done without. They have filled a pool
+ * which outlives a try. Filling it with them again would give out ids that other writes have used.
+ */
+export function forgetPooled({ journal, number }: Try, replay: Replay, changed: Request): void {
+  const passed = drawersOf(journal).filter(it => it === changed || it.usedIn === number).map(it => it.draws!);
+  const recorded: Pick<Replay, "counts"> = {};
+  for (const source of passed.flatMap(it => it.sources)) countUse(recorded, source);
+  const isPooled = (source: string): boolean => !source.startsWith("clock") && (replay.counts?.get(source) ?? 0) < recorded.counts!.get(source)!;
+  for (const draws of passed) draws.values = draws.values.map((value, at) => (isPooled(draws.sources[at]) ? undefined : value));
 }
 
 /** Selects other values for the next try, after this one has made an unexpected write. Returns false if none remain. */

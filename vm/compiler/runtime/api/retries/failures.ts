@@ -15,7 +15,7 @@ import { isDeclined } from "./resends.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
 
 /** Besides the kinds of error, a try can need another one at once, or an operator. */
-export type Verdict = ErrorKind | "restart" | "declined";
+export type Verdict = ErrorKind | "restart" | "declined" | "stuck";
 
 /** Returns the request for whose answer the function has waited in vain, if another attempt may get one. */
 export function transientRequest({ missed, waiting }: Try): Request | undefined {
@@ -43,7 +43,8 @@ function adoptFailure(current: Try): void {
   current.last = request;
   if (request.state.is === "answered") return;
   (current.missed ??= []).push(request);
-  if (request.step.scope) return;
+  // The next task of the queue may have taken it over as an equal write. One answer must not serve both.
+  if (request.step.scope || request.listener) return;
   remove(request.step.caller.frame.unanswered, request);
   request.step = current.step;
   request.position = current.journal.lastWrite = ++current.journal.events;
@@ -95,6 +96,7 @@ function judgeThrow(current: Try, error: unknown): Verdict {
 }
 
 export function judgeEnding(current: Try, { by }: Ending, error: unknown): Verdict {
+  if (by === "stuck") return by;
   if (by === "restart" || renewIfExpired(current)) return "restart";
   return by === "failure" ? "transient" : judgeThrow(current, error);
 }

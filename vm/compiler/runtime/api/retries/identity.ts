@@ -11,6 +11,10 @@ import { outcomeOf } from "./states.ts";
 const SHORT_TEXT = 256;
 
 export function identify(outgoing: Outgoing): Identity {
+  return (outgoing.identity ??= computeIdentity(outgoing));
+}
+
+function computeIdentity(outgoing: Outgoing): Identity {
   const { kind, keyHeader, libraryKey } = outgoing;
   const headers = headersOf(outgoing);
   const { credentials, others } = lastingHeaders(headers);

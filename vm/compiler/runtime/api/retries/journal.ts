@@ -1,5 +1,6 @@
 // Adds requests and inner steps to the journal of a step, and prepares it for another try.
 
+import { isForToken } from "../contents.ts";
 import { labelOf, resumes } from "../operator.ts";
 import { inherited } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
@@ -13,8 +14,6 @@ import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./s
 /** The most that a step stores of the answers to its reads. A later try sends further ones again. */
 const READ_BYTES_MAX = 2 << 20;
 const BYTES_PER_READ = 256;
-/** The grants of OAuth 2.0 that a client can repeat (RFC 6749 and RFC 7523). */
-const TOKEN_GRANT = /([\n?&]grant_type=|\n\{[^{]*"grant_type":")(client_credentials|refresh_token|urn[\w%:-]*jwt-bearer)/;
 
 export function newJournal({ id, generation }: Step): Journal {
   return { id: `${id}\0${generation}`, startedAt: Date.now(), tries: 0, failures: 0, requests: [], events: 0, lastWrite: 0, reads: 0, readBytes: 0 };
@@ -23,10 +22,6 @@ export function newJournal({ id, generation }: Step): Journal {
 export function newRequest(step: Step, key: string, outgoing: Outgoing): Request {
   const { type, kind, isRead, libraryKey } = outgoing;
   return { step, type, kind, isRead, libraryKey, outgoing, key, position: 0, state: NEW, sends: 0, failures: 0, usedIn: 0 };
-}
-
-export function isForToken({ type, text }: Outgoing): boolean {
-  return type === "http" && text.includes("grant_type") && TOKEN_GRANT.test(text);
 }
 
 export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | undefined): Request {

@@ -5,10 +5,12 @@ import { copyOf } from "../contents.ts";
 import { advise, mark } from "../errors.ts";
 import type { Message, Outgoing } from "../records.ts";
 import { outlivedTry, quiescence, scheduler } from "../tasks.ts";
-import { noteCancelled } from "./cancellations.ts";
 import { remove, retire } from "./journal.ts";
 import type { Listener, Request, Try } from "./records.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
+
+/** The number of keys of cancelled writes that a frame remembers. */
+const CANCELLED_KEYS_MAX = 256;
 
 /** The requests whose failure or cancellation in this turn may explain the error of another step, which has awaited them. */
 export const elsewhere: { failed?: Request; cutOff?: Request } = {};
@@ -128,6 +130,17 @@ function abort(listener: Listener, reason: unknown): void {
   if (!current || isBrokenStream || current.timerFiredAt === Date.now()) return miss(listener, request);
   request.isOptional = request.isAborted = true;
   if (!request.isRead) (current.missed ??= []).push(request);
+}
+
+function noteCancelled({ current }: Listener, request: Request): void {
+  if (request.isRead) return;
+  if (current?.step.scope) {
+    (current.cancelled ??= []).push(request);
+  } else if (request.libraryKey !== undefined) {
+    const keys = (request.step.caller.frame.cancelledKeys ??= new Set());
+    if (keys.size >= CANCELLED_KEYS_MAX) keys.delete(keys.values().next().value!);
+    keys.add(request.libraryKey);
+  }
 }
 
 /** Ends a wait whose code was cancelled, or whose try has failed. A write in flight continues, so that a later try can await it. */

@@ -78,8 +78,8 @@ export interface Try {
 export type Ending =
   | { by: "return"; value: unknown }
   | { by: "throw"; error: unknown }
-  /** The runtime has ended the try. `restart` needs no backoff, and counts as no failure. */
-  | { by: "failure" | "restart"; error: Error };
+  /** The runtime has ended the try. `restart` needs no backoff, and counts as no failure. `stuck` needs an operator. */
+  | { by: "failure" | "restart" | "stuck"; error: Error };
 
 /** The progress of a try through what the earlier ones have recorded. */
 export interface Replay {
@@ -98,6 +98,8 @@ export interface Replay {
   drawers: Drawer[];
   /** The next index of each source in their draws. */
   cursors: Map<Drawer, Record<string, number>>;
+  /** The number of values that it has drawn from each source. */
+  counts?: Map<string, number>;
   /** The values from which it has repeated requests and inner steps. */
   redrawn: Map<Drawer, Draws | undefined>;
   /** Those from which it has taken a value since it last repeated a write. */

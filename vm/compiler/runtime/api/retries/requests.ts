@@ -1,18 +1,19 @@
 // Decides whether a request of the script is new, repeats an equal one, or must not be sent.
 
-import { copyOf, digestOf, quoteRequest, textOf, withText } from "../contents.ts";
+import { copyOf, digestOf, isForToken, quoteRequest, textOf, withText } from "../contents.ts";
 import { cancellation } from "../errors.ts";
 import { labelOf } from "../operator.ts";
-import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
+import { NO_OPTIONS } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { nextRequestId, quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
-import { cancelledLike, isCancelled } from "./cancellations.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
-import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
-import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
-import { addRequest, isForToken, newRequest, remove } from "./journal.ts";
-import { attach, cutOff, endTry, hasLostRace, newListener } from "./listeners.ts";
+import { forgetPooled, hasForeignNonce, replan, takeDraws } from "./draws.ts";
+import { describeFailure, describeRequest, identityOf } from "./identity.ts";
+import { addRequest, newRequest, remove } from "./journal.ts";
+import { attach, cutOff, endTry, newListener } from "./listeners.ts";
+import { continueOwnRetry, dependsOnRaces, mayHavePredecessors, mustStayCancelled, predecessorsOf } from "./own-retries.ts";
+import type { Predecessors } from "./own-retries.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
 import { awaitPosition, conflictOf, substituteOf, takeEqual } from "./replay.ts";
 import { askBeforeSending, pursue } from "./resends.ts";
@@ -48,34 +49,6 @@ function addAlone(caller: Task, listener: Listener): Request {
   return request;
 }
 
-/** Leaves out the requests that this turn has begun, so that a batch does not examine each of its own. */
-function withoutNew(requests: Request[]): Request[] {
-  const first = requests.findIndex(({ state, sends, listener }) => listener && sends === 1 && state.is === "open" && state.startedAt === Date.now());
-  return requests.slice(0, first < 0 ? undefined : first);
-}
-
-/** Returns the requests of the same kind that the script has given up waiting for, and so may be about to retry. */
-function givenUp({ frame }: Task, { current, outlived, outgoing }: Listener): Request[] {
-  const isGivenUp = ({ kind, listener }: Request): boolean => kind === outgoing.kind && (!listener || hasLostRace(listener));
-  const own = current ? [...(current.missed ?? []), ...(outgoing.isRead ? [] : withoutNew(current.waiting))] : [];
-  // Code that has outlived an inner step may retry a request that it began there.
-  if (current && !outlived) return own.filter(isGivenUp);
-  // No retry follows a day later.
-  const isOver = ({ listener, state }: Request): boolean =>
-    !listener && state.is !== "open" && (state.is === "unsent" || Date.now() - state.since >= KEY_LIFETIME);
-  const unanswered = frame.unanswered ?? [];
-  for (const over of withoutNew(unanswered).filter(isOver)) remove(unanswered, over);
-  return [...own, ...(outlived?.missed ?? []), ...withoutNew(unanswered)].filter(isGivenUp);
-}
-
-function findOwnRetry({ outgoing }: Listener, candidates: Request[]): Request | undefined {
-  if (candidates.length === 0) return undefined;
-  const { contents, credentials } = identify(outgoing);
-  const equal = candidates.filter(it => !it.isUnseen && identityOf(it).contents === contents && identityOf(it).credentials === credentials);
-  // The script may have replaced one that was never performed, whereas one in doubt must be settled in any case.
-  return equal.find(it => it.state.is !== "unsent") ?? equal[0];
-}
-
 /** The decision is about the new write, which replaces the earlier one. */
 async function askAboutConflict(listener: Listener, request: Request, { earlier, advice }: Conflict): Promise<void> {
   await askBeforeSending(listener, request, `which may repeat the earlier ${describeRequest(earlier)} (${advice})`);
@@ -87,13 +60,13 @@ async function askAboutConflict(listener: Listener, request: Request, { earlier,
 }
 
 /** Checks a write that equals no earlier one. It may end the try instead of returning a conflict. */
-function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | undefined {
+function checkNewWrite(listener: Listener, { givenUp, cancelled }: Predecessors): Conflict | undefined {
   const { current, outgoing } = listener;
   if (current?.step.options.rerun || isForToken(outgoing)) return undefined;
-  const unsettled = candidates.find(it => isInDoubt(it) || hasSucceeded(it) || (current && mayHaveExpired(current, it)));
+  const unsettled = givenUp.find(it => isInDoubt(it) || hasSucceeded(it) || (current && mayHaveExpired(current, it)));
   if (unsettled && !current) return { earlier: unsettled, advice: "put the request and its retries into a step" };
   if (unsettled && unsettled.step !== current!.step) return { earlier: unsettled, advice: QUEUE_ADVICE };
-  const aborted = unsettled?.isAborted ? unsettled : cancelledLike(listener).find(it => !it.isWithdrawn && (isInDoubt(it) || hasSucceeded(it)));
+  const aborted = unsettled?.isAborted ? unsettled : cancelled.find(it => !it.listener && !it.isWithdrawn && (isInDoubt(it) || hasSucceeded(it)));
   if (aborted) return { earlier: aborted, advice: "give each write a step of its own" };
   if (unsettled) {
     // It may be the script's own retry. Once the first write has an answer, the function will show whether it wants both.
@@ -104,6 +77,7 @@ function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | un
   for (const failed of current?.missed ?? []) failed.isPassedOver = true;
   if (current?.replay) {
     const earlier = conflictOf(current, current.replay, outgoing);
+    if (earlier) forgetPooled(current, current.replay, earlier);
     if (replan(current, current.replay, earlier !== undefined)) endTry(current, "restart", OTHER_VALUES);
     if (earlier) return { earlier, advice: CHANGED_ADVICE };
   }
@@ -130,46 +104,14 @@ async function repeatRecorded(listener: Listener, request: Request, draws: Draws
   await pursue(listener, request);
 }
 
-async function continueOwnRetry(listener: Listener, request: Request): Promise<void> {
-  for (const owner of [listener.current, listener.outlived]) {
-    remove(owner?.missed, request);
-    remove(owner?.cancelled, request);
-    if (owner && !request.isRead) (owner.retried ??= []).push(request);
-  }
-  if (listener.current) remove(request.step.caller.frame.unanswered, request);
-  timeOut(request);
-  attach(listener, request);
-  // `fetch` expects the parts of a response after its call has returned.
-  if (request.state.is === "answered") await quiescence();
-  await pursue(listener, request);
-}
-
-/** Handles a request that follows a failure, a timeout or an earlier try. */
-async function match(caller: Task, listener: Listener, draws: Draws | undefined): Promise<void> {
+/** Sends a request that equals no earlier one. If it may repeat one nevertheless, an operator decides first. */
+async function sendNew(caller: Task, listener: Listener, predecessors: Predecessors, draws: Draws | undefined): Promise<void> {
   const { current, outgoing } = listener;
-  if (current?.journal.withheld?.kind === outgoing.kind) current.journal.withheld = undefined;
-  if (isCancelled(caller.frame, listener)) throw cancellation("the request was cancelled");
-  let candidates = givenUp(caller, listener);
-  if (candidates.some(it => it.listener)) {
-    // A pool of concurrent work also leaves a race, but enters the next one at once.
-    await quiescence();
-    candidates = givenUp(caller, listener);
-  }
-  if (listener.isDetached) return;
-  const retried = findOwnRetry(listener, [...candidates, ...cancelledLike(listener)]);
-  if (retried) return await continueOwnRetry(listener, retried);
-  if (findOwnRetry(listener, (listener.outlived ?? current)?.retried ?? [])) {
-    // An SDK that has lost a race continues to retry, although the script's own retry has taken over its request.
-    await quiescence();
-    if (hasLostRace(listener)) throw cancellation("the script has retried this request itself");
-  }
-  const recorded = current?.replay && takeEqual(current, current.replay, outgoing);
-  if (recorded) return await repeatRecorded(listener, recorded, draws);
   // Concurrent code may yet repeat the expected writes.
   const canWait = !outgoing.isRead && !outgoing.options.isOneWay;
   if (canWait && needsCheck(listener)) await (current?.replay ? awaitPosition(current, Infinity) : quiescence());
   if (listener.isDetached) return;
-  const conflict = outgoing.isRead ? undefined : checkNewWrite(listener, candidates);
+  const conflict = outgoing.isRead ? undefined : checkNewWrite(listener, predecessors);
   if (current?.isAbandoned) {
     if (!outgoing.isRead && !isForToken(outgoing)) current.journal.withheld = { kind: outgoing.kind, quote: quoteRequest(withText(outgoing)) };
     // The cancellation of the try ends this wait.
@@ -189,14 +131,26 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
   await pursue(listener, request);
 }
 
+/** Handles a request that follows a failure, a timeout or an earlier try. */
+async function match(caller: Task, listener: Listener, draws: Draws | undefined): Promise<void> {
+  const { current, outgoing } = listener;
+  if (current?.journal.withheld?.kind === outgoing.kind) current.journal.withheld = undefined;
+  if (mustStayCancelled(caller.frame, listener)) throw cancellation("the request was cancelled");
+  if (dependsOnRaces(caller.frame, listener)) await quiescence();
+  if (listener.isDetached) return;
+  const predecessors = predecessorsOf(caller.frame, listener);
+  if (predecessors.retried) return await continueOwnRetry(listener, predecessors.retried);
+  const recorded = current?.replay && takeEqual(current, current.replay, outgoing);
+  await (recorded ? repeatRecorded(listener, recorded, draws) : sendNew(caller, listener, predecessors, draws));
+}
+
 /** Returns the promise of the answer. */
 export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   const current = caller.step && (caller.attempt as Try);
   freezeMessage(outgoing);
   const listener = newListener(current, outgoing);
   const draws = current && takeDraws(current);
-  const mayRepeat = current ? current.replay || current.missed || current.cancelled || current.timerFiredAt !== undefined : caller.frame.unanswered?.length;
-  if (mayRepeat || caller.frame.cancelledKeys || listener.outlived || needsCheck(listener)) {
+  if (current?.replay || mayHavePredecessors(caller.frame, listener) || needsCheck(listener)) {
     if (current) current.unhandled = undefined;
     match(caller, listener, draws).catch(error => cutOff(listener, error));
   } else {

@@ -7,7 +7,7 @@
 //     └────── unknown
 
 import { isCancellation, messageOf } from "../errors.ts";
-import { labelOf, outcomeOfDecision } from "../operator.ts";
+import { labelOf, outcomeOfDecision, resumes } from "../operator.ts";
 import type { Decision } from "../operator.ts";
 import { option } from "../options.ts";
 import type { ErrorKind, Message, Outcome } from "../records.ts";
@@ -36,6 +36,8 @@ export interface Open {
   /** Resolves after the transition that the end of the call causes. */
   end: Promise<void>;
   startedAt: number;
+  /** The number of resumes at its start. */
+  resumes: number;
   before: Unsent | Unknown;
   /** The timeouts that it has outlasted. */
   timeouts?: number;
@@ -154,7 +156,7 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
 }
 
 export function beginAttempt(request: Request, call: Promise<unknown>, end: Promise<void>): void {
-  request.state = { is: "open", call, end, startedAt: Date.now(), before: request.state as Unsent | Unknown };
+  request.state = { is: "open", call, end, startedAt: Date.now(), resumes, before: request.state as Unsent | Unknown };
   request.sends++;
 }
 

@@ -1,6 +1,6 @@
 // Executes a step, and records how it has ended.
 
-import { isCancellation, kindOf, locate } from "../errors.ts";
+import { isCalledBug, isCancellation, kindOf, locate, suspendTurn } from "../errors.ts";
 import { endUse } from "../names.ts";
 import { labelOf } from "../operator.ts";
 import type { Step } from "../records.ts";
@@ -10,7 +10,7 @@ import { scheduler } from "../tasks.ts";
 import { issuerOf } from "./credentials.ts";
 import { mayHaveActed, newJournal } from "./journal.ts";
 import type { Journal, Request } from "./records.ts";
-import { QUEUE_ADVICE, noteEnd, noteStart } from "./sharing.ts";
+import { noteEnd, noteStart } from "./sharing.ts";
 import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
 import { runTries } from "./tries.ts";
@@ -54,9 +54,6 @@ function complete(step: Step, journal: Journal, value: unknown): void {
     const isDone = hasSucceeded(request);
     hasEffect ||= isDone || request.listener !== undefined;
     if (!isDone || journal.tries > 1) checkWrite(step, journal, request);
-  }
-  if (journal.hasCancelledTask && journal.requests.length === 0) {
-    scheduler("report", "ambiguous", labelOf(step), `its work was cancelled, and it has run again without a request (${QUEUE_ADVICE})`);
   }
   if (journal.steps) abandonInner(journal);
   endUse(step, hasWrites || journal.steps !== undefined);
@@ -102,6 +99,9 @@ export async function execute(step: Step): Promise<unknown> {
     return value;
   } catch (error) {
     locate(error);
+    // A `finally` block that waits would otherwise carry the bug into a turn that a resume cannot repeat.
+    if (!step.caller.step) scheduler("suspendIfUncaught", error);
+    if (step.isUndo && isCalledBug(error)) suspendTurn(error);
     endUse(step, mayHaveActed(step) || journal.steps !== undefined);
     if (kindOf(error, step.caller.frame) === "refusal") refuse(step, journal, error);
     else interrupt(step, error);

@@ -7,6 +7,7 @@ import { execute } from "../rules.ts";
 import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
+import { undoing } from "./cancellations.ts";
 import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
 import type { Verdict } from "./failures.ts";
 import { describeFailure, describeRequest } from "./identity.ts";
@@ -15,7 +16,7 @@ import { attach, cutOff, elsewhere, newListener } from "./listeners.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
 import { CHANGED_ADVICE } from "./requests.ts";
 import { countText, isDeclined, pursue } from "./resends.ts";
-import { addStray, noteInterruption, noteRetry } from "./sharing.ts";
+import { QUEUE_ADVICE, addStray, noteInterruption, noteRetry } from "./sharing.ts";
 import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 
 /** The most tries that follow each other without counting as failures. */
@@ -98,9 +99,17 @@ async function settleLeftOut({ step, replay }: Try): Promise<void> {
   }
 }
 
-/** Asks about a write that was never sent, and that the function has since forgotten. Its message may hold another write's nonce. */
-async function settleWithheld({ step, journal }: Try): Promise<void> {
-  const problem = `has run again without repeating ${journal.withheld!.quote}, which was not sent and cannot be resent (${CHANGED_ADVICE})`;
+/** Describes work that was never sent, and that the function has since forgotten. */
+function describeForgotten({ withheld, hasCancelledTask, requests, steps }: Journal): string | undefined {
+  // Its message may hold another write's nonce.
+  if (withheld) return `${withheld.quote}, which was not sent and cannot be resent (${CHANGED_ADVICE})`;
+  return hasCancelledTask && requests.length === 0 && !steps ? `a task that the end of another step has cancelled (${QUEUE_ADVICE})` : undefined;
+}
+
+async function settleForgotten({ step, journal }: Try): Promise<void> {
+  const forgotten = describeForgotten(journal);
+  if (forgotten === undefined) return;
+  const problem = `has run again without repeating ${forgotten}`;
   let decision = await requireDecision(step, "E0364", problem);
   while (decision.action === "resend") decision = await requireDecision(step, "E0364", problem);
   journal.withheld = undefined;
@@ -137,6 +146,14 @@ async function awaitResume({ step, journal }: Try, request: Request | undefined,
   return undefined;
 }
 
+/** Suspends the run for a step that has no request to decide about. Returns the step's result if the operator gives it. */
+async function askAboutResult({ step }: Try, problem: string): Promise<[unknown] | undefined> {
+  const decision = await suspend(step, "E0361", `${problem}; to continue without it, use \`troupe resume\` with \`--answer JSON\` or \`--fail REASON\``);
+  await commitDecision();
+  if (decision?.action === "fail") throw new FinalError(decision.message);
+  return decision?.action === "answer" ? [decision.value] : undefined;
+}
+
 /** Waits until no request can leave a queue any more, and each is known to have been sent or not. */
 async function withdrawAll({ requests }: Journal): Promise<void> {
   const open = requests.filter(({ state, type }) => state.is === "open" && type !== "worker");
@@ -165,6 +182,7 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   await cancelTry(current);
   if (verdict === "refusal") throw mark(error, verdict, frame);
   if (verdict === "restart" || verdict === "bug") return undefined;
+  if (verdict === "stuck") return await askAboutResult(current, `cannot finish: ${messageOf(error)}`);
   // The request has counted the failure that the function has seen, but not a timeout.
   journal.failures += (request?.failures ?? 0) + (request?.failures && outcomeOf(request)?.failure ? 0 : 1);
   journal.isRenewed = false;
@@ -186,6 +204,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
     if (elsewhere.failed) current.earlierFailure = elsewhere.failed;
     const task: Task = { frame: caller.frame, names: { id: journal.id }, step, attempt: current, saga: caller.saga, outer: caller };
     current.scope = scheduler("beginTask", task, current.replay ? "try" : "plain", current.number);
+    if (step.isUndo || (options.undo && current.replay)) undoing.add(current);
     try {
       const ended = callFunction(current);
       const ending = await (options.timeout === undefined ? ended : limitTime(current, ended, options.timeout));
@@ -195,7 +214,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       if (ending.by === "return" && !error) {
         if (!current.replay) return ending.value;
         await settleLeftOut(current);
-        if (journal.withheld && !options.rerun) await settleWithheld(current);
+        if (!options.rerun) await settleForgotten(current);
         if (!options.rerun) await settleLeftOutSteps(current);
         scheduler("endTask", current.scope);
         return ending.value;
@@ -209,6 +228,8 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       if (current.end && isCancellation(error)) noteInterruption(current);
       abandonTry(current);
       throw error;
+    } finally {
+      if (undoing.size > 0) undoing.delete(current);
     }
   }
 }

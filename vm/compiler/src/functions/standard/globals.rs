@@ -195,7 +195,7 @@ impl<'a> Compiler<'a> {
         })
     }
 
-    fn read_runtime(&mut self, name: &str) {
+    pub(in super::super) fn read_runtime(&mut self, name: &str) {
         self.operation("#runtime", 0);
         let key = self.key(name);
         self.emit(Instruction::GetProperty(key));

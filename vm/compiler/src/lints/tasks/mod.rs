@@ -6,6 +6,7 @@
 mod daemons;
 mod failures;
 mod flow;
+mod methods;
 mod misuse;
 mod module_state;
 mod one_way;
@@ -87,7 +88,8 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
 fn check_workflows(script: &Script<'_, '_, '_>, resends_requests: bool) -> Vec<Diagnostic> {
     let mut found = unawaited::check(script);
     found.extend(step_names::check(script, resends_requests));
-    found.extend(options::check_durations(script));
+    found.extend(options::check(script));
+    found.extend(methods::check(script));
     found.extend(step_traps::random_keys(script));
     found.extend(module_state::check(script));
     found.extend(failures::check(script, resends_requests));

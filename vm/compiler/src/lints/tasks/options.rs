@@ -1,6 +1,11 @@
-//! Reports literal durations and options that the script API rejects or ignores when a run reaches them.
+//! Reports literal durations, options and names that the script API rejects or ignores when a run reaches them.
 //!
 //! These are lints, not errors, because a script that never reaches the line, or catches the error, has always worked.
+
+mod method_names;
+mod schedules;
+mod timestamps;
+mod workflows;
 
 use oxc_ast::ast::{CallExpression, Expression};
 use oxc_span::{GetSpan, Span};
@@ -12,6 +17,7 @@ use vm::text::closest;
 
 use super::requests::{acts, remote};
 use super::script::{Property, Script, argument};
+use timestamps::{is_date, is_timestamp};
 
 const CALL: &[&str] = &[
     "timeout",
@@ -50,42 +56,12 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
         lints: Vec::new(),
     };
     for call in &script.calls {
-        checker.call(call);
-    }
-    checker.lints
-}
-
-/// Checks the durations of edition 3, whose functions have other options.
-pub(super) fn check_durations(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
-    let mut checker = Checker {
-        script,
-        lints: Vec::new(),
-    };
-    for call in &script.calls {
-        let (at, names): (usize, &[&str]) = match (script.callee(call), script.global_method(call))
-        {
-            (Some("sleep" | "setTimeout" | "setInterval"), _)
-            | (_, Some(("AbortSignal", "timeout"))) => {
-                checker.call(call);
-                continue;
-            }
-            (Some("until" | "service"), _) => (1, &["timeout"]),
-            (Some("spawn" | "call"), _) => (2, &["timeout"]),
-            (Some("cancel"), _) => (2, &["within"]),
-            (Some("step"), _) => (2, &["timeout", "keyLifetime", "retention"]),
-            (_, Some(("schedule", "set"))) => (1, &["every", "after"]),
-            _ => continue,
-        };
-        let options = argument(call, at);
-        let retry = script.given(options, "retry");
-        let values = names.iter().map(|name| script.given(options, name));
-        let delays = ["backoff", "most"].map(|name| script.given(retry, name));
-        for value in values
-            .chain(delays)
-            .flatten()
-            .filter(|it| text(it).is_some())
-        {
-            checker.duration(value);
+        checker.timer(call);
+        if script.program.edition.records_steps() {
+            checker.workflow_call(call);
+            checker.called_method(call);
+        } else {
+            checker.call(call);
         }
     }
     checker.lints
@@ -110,16 +86,29 @@ impl<'a> Checker<'_, '_, '_, 'a> {
             .push(Diagnostic::lint(codes::INVALID_API_USE, span.into(), message).with_hint(hint));
     }
 
-    fn call(&mut self, call: &'a CallExpression<'a>) -> Option<()> {
-        let script = self.script;
-        if script.global_method(call) == Some(("AbortSignal", "timeout")) {
+    fn invalid_value(&mut self, name: &str, written: &Expression<'a>, expected: &str) {
+        let message = format!("invalid value for the option `{name}`");
+        self.report(written.span(), message, format!("use {expected}"));
+    }
+
+    fn timer(&mut self, call: &'a CallExpression<'a>) -> Option<()> {
+        if self.script.global_method(call) == Some(("AbortSignal", "timeout")) {
             self.milliseconds("AbortSignal.timeout", argument(call, 0)?);
         }
-        match script.callee(call)? {
-            "sleep" => self.duration(argument(call, 0)?),
+        match self.script.callee(call)? {
+            "sleep" => self.duration("sleep", argument(call, 0)?),
             function @ ("setTimeout" | "setInterval") => {
                 self.milliseconds(function, argument(call, 1)?);
             }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Checks a call in edition 1 or 2.
+    fn call(&mut self, call: &'a CallExpression<'a>) -> Option<()> {
+        let script = self.script;
+        match script.callee(call)? {
             "remote" => {
                 let (route, options) = remote(script, call)?;
                 let (owner, known) = if route.is_one_way {
@@ -167,7 +156,11 @@ impl<'a> Checker<'_, '_, '_, 'a> {
                 continue;
             };
             if known.contains(&name.as_ref()) {
-                self.option(&name, &property.value);
+                if self.script.program.edition.records_steps() {
+                    self.workflow_option(owner, &name, &property.value);
+                } else {
+                    self.option(&name, &property.value);
+                }
                 continue;
             }
             let is_similar =
@@ -198,7 +191,7 @@ impl<'a> Checker<'_, '_, '_, 'a> {
             }
             "backoff" if text(value) == Some("exponential") => return,
             "backoff" | "first" | "max" | "most" | "timeout" | "within" => {
-                return self.duration(written);
+                return self.duration(name, written);
             }
             _ if !value.is_literal() && self.script.global(value) != Some("Infinity") => return,
             "attempts" if !is_integer(1e6) => "an integer from 1 to 1000000",
@@ -214,11 +207,7 @@ impl<'a> Checker<'_, '_, '_, 'a> {
             "migrate" | "progress" | "undo" | "unless" => "a function",
             _ => return,
         };
-        self.report(
-            written.span(),
-            format!("invalid value for the option `{name}`"),
-            format!("use {expected}"),
-        );
+        self.invalid_value(name, written, expected);
     }
 
     /// Reports an option that is valid only together with another one.
@@ -241,12 +230,12 @@ impl<'a> Checker<'_, '_, '_, 'a> {
         }
     }
 
-    fn duration(&mut self, written: &'a Expression<'a>) {
+    fn duration(&mut self, role: &str, written: &'a Expression<'a>) {
         let value = self.script.value(written);
         let is_invalid = match (value, text(value)) {
             (_, Some(text)) => vm::duration_ms(text).is_none(),
             (Expression::NumericLiteral(number), _) => number.value > DELAY_MAX_MS,
-            (Expression::ObjectExpression(_), _) => true,
+            (Expression::ObjectExpression(_) | Expression::ArrayExpression(_), _) => true,
             // A computed number must still be followed by a unit.
             (Expression::TemplateLiteral(template), _) => {
                 template.quasis.last().is_some_and(|unit| {
@@ -267,10 +256,32 @@ impl<'a> Checker<'_, '_, '_, 'a> {
                 format!("{shown} is not a valid duration"),
                 hint,
             );
+        } else {
+            self.point_in_time(role, written);
         }
     }
 
+    /// Reports a timestamp or a `Date` that is passed as a duration.
+    fn point_in_time(&mut self, role: &str, written: &'a Expression<'a>) {
+        let given = if is_timestamp(self.script, written) {
+            "a timestamp, which counts the decades since 1970"
+        } else if role != "sleep" && is_date(self.script, written) {
+            "a `Date`"
+        } else {
+            return;
+        };
+        let hint = match role {
+            "sleep" => "to wait until that time, write `sleep(new Date(time))`",
+            "after" => "write `at: new Date(time)`",
+            _ => "pass the remaining time, as in `time - Date.now()`",
+        };
+        let message = format!("`{role}` expects a duration, but this is {given}");
+        let lint = Diagnostic::lint(codes::TIMESTAMP_AS_DURATION, written.span().into(), message);
+        self.lints.push(lint.with_hint(hint));
+    }
+
     fn milliseconds(&mut self, function: &str, written: &'a Expression<'a>) {
+        self.point_in_time(function, written);
         if text(self.script.value(written)).is_some_and(|text| text.trim().parse::<f64>().is_err())
         {
             self.report(

@@ -211,6 +211,18 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
         }
     }
 
+    /// Returns whether an expression is a function of the API whose name is distinctive enough to be recognized in any
+    /// namespace or re-export.
+    pub(super) fn is_api(&self, expression: &'a Expression<'a>, name: &str) -> bool {
+        let value = self.value(expression);
+        match value.as_member_expression() {
+            Some(member) => member.static_property_name() == Some(name),
+            None => self
+                .import(value)
+                .is_some_and(|(_, imported)| imported == name),
+        }
+    }
+
     /// Returns the name of the global function that is called.
     pub(super) fn callee(&self, call: &'a CallExpression<'a>) -> Option<&'a str> {
         self.global(&call.callee)

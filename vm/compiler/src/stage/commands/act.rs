@@ -109,6 +109,7 @@ fn options<'p>(
     let mut known = [OPTIONS, if is_class { &tasks::CLASS_OPTIONS } else { &[] }].concat();
     let has_workflows = arguments.stage.edition.has_workflows();
     known.extend(has_workflows.then_some("fields"));
+    known.extend(has_workflows.then_some("formerNames"));
     let given = arguments
         .optional(1)
         .map(|given| arguments.options(&given, &known));
@@ -195,6 +196,9 @@ fn option<'p>(
             parsed.prologue.fields = tasks::field_options(value);
             Ok(())
         }
+        "formerNames" => {
+            former_names(arguments, value).map(|names| parsed.prologue.former_names = Some(names))
+        }
         "query" => queries(arguments, value, &mut parsed.prologue.queries),
         "config" => arguments
             .machine
@@ -207,6 +211,21 @@ fn option<'p>(
         }
         _ => lifecycle::read(arguments, name, value, &mut parsed.options),
     }
+}
+
+fn former_names<'p>(
+    arguments: &Arguments<'_, '_, '_, 'p>,
+    value: &Value<'p>,
+) -> Result<Vec<String>, Trap> {
+    let invalid = || arguments.bad_option("formerNames", "an array of names, oldest first", value);
+    let Value::Array(id) = value else {
+        return Err(invalid());
+    };
+    let mut names = Vec::new();
+    for item in arguments.machine.heap.array(*id) {
+        names.push(item.as_text().ok_or_else(invalid)?.to_string());
+    }
+    Ok(names)
 }
 
 fn timeout_option<'p>(

@@ -6,10 +6,10 @@
 use vm::commands::instruction::Retry;
 use vm::commands::options::{
     Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DEFAULT_CALL_TIMEOUT_MS, DURATION_FORMS,
-    duration_ms,
 };
 use vm::data::Data;
 use vm::data::value::Value;
+use vm::duration_ms;
 use vm::error::Trap;
 
 use super::super::arguments::Arguments;

@@ -9,6 +9,7 @@ mod spellings;
 mod syntax;
 mod text;
 mod web;
+mod workflow_lints;
 
 use vm::bytecode::standard::FileOrigin;
 use vm::machine::Machine;

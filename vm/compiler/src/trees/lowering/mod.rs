@@ -63,6 +63,9 @@ pub(crate) fn lower(
         let config = assembler.operand(&Operand::Value(config.clone()), span)?;
         assembler.emit(Instruction::UsualConfig { config }, span);
     }
+    if let Some(names) = &prologue.later_names {
+        assembler.emit(Instruction::Names(names.clone()), span);
+    }
     if let Some(factor) = prologue.budget {
         assembler.emit(Instruction::Budget(factor), span);
     }

@@ -11,7 +11,7 @@ mod translate;
 use crate::bytecode::Instruction;
 use crate::data::FunctionIndex;
 
-pub(crate) use translate::translate;
+pub(crate) use translate::{translate, translate_as};
 
 /// A register of a call. The slots come first, followed by one register per operand stack height.
 pub(crate) type Register = u16;

@@ -18,7 +18,17 @@ pub(crate) fn translate(
     heights: &[Option<Heights>],
     marked: &[u32],
 ) -> Ops {
-    let function = code.function(index);
+    translate_as(code, index, code.function(index), heights, marked)
+}
+
+/// Like `translate`, for a variant of the function at `index`.
+pub(crate) fn translate_as(
+    code: &Code,
+    index: FunctionIndex,
+    function: &Function,
+    heights: &[Option<Heights>],
+    marked: &[u32],
+) -> Ops {
     let instructions = &function.instructions;
     let mut builder = Builder::new(function.slots);
     let mut is_target = vec![false; instructions.len()];

@@ -11,7 +11,7 @@ use crate::image::layout::{coroutine, promise, reaction};
 use crate::image::{Class, Flags, Slot};
 
 /// The maximum number of nodes that one search visits. Beyond it, the work does not count as abandoned.
-const VISITED_MAX: usize = 256;
+pub(super) const VISITED_MAX: usize = 256;
 
 /// The promises at which a result counts as awaited.
 #[derive(Clone, Copy)]
@@ -96,7 +96,7 @@ impl Machine<'_> {
     }
 
     /// Iterates over the nodes to which a node can pass a result. A function can call those that it has captured.
-    fn receivers(&self, id: HeapId) -> impl Iterator<Item = HeapId> {
+    pub(super) fn receivers(&self, id: HeapId) -> impl Iterator<Item = HeapId> {
         let node = self.node(id);
         let (skipped, count) = match node.class {
             Class::Promise => (promise::LISTENERS, VISITED_MAX),

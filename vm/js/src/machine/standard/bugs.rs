@@ -4,11 +4,14 @@
 //! a `catch` clause or a rejection callback outside the runtime receives it. Nothing here is stored.
 
 use super::Machine;
+use super::abandonment::VISITED_MAX;
 use crate::bytecode::Instruction;
 use crate::bytecode::standard::FileOrigin;
-use crate::data::ErrorKind;
 use crate::data::value::{HeapId, Value};
+use crate::data::{ErrorKind, FunctionIndex};
+use crate::error::Trap;
 use crate::image::Class;
+use crate::image::layout::{coroutine, reaction};
 
 impl<'p> Machine<'p> {
     pub(in crate::machine) fn note_engine_error(&mut self, kind: ErrorKind, error: HeapId) {
@@ -64,16 +67,80 @@ impl<'p> Machine<'p> {
         if !self.is_engine_error(&thrown) {
             return;
         }
-        // Only the handler of a `finally` block starts by storing the error and the kind of completion.
-        let start = code.origins[step as usize].start as usize;
-        let is_finally = matches!(
-            self.code.function(code.index).instructions.get(start..),
-            Some([Instruction::SetSlot(_), Instruction::Integer(1), ..])
-        );
+        let is_finally = self.is_finally(code.index, code.origins[step as usize].start as usize);
         let is_pending = self.code.details(code.index).is_some_and(|details| {
             details.kind.is_async() && (is_finally || details.origin == FileOrigin::Runtime)
         });
         self.set_pending(&thrown, is_pending);
+    }
+
+    /// Only the handler of a `finally` block starts by storing the error and the kind of completion.
+    fn is_finally(&self, function: FunctionIndex, start: usize) -> bool {
+        matches!(
+            self.code.function(function).instructions.get(start..),
+            Some([Instruction::SetSlot(_), Instruction::Integer(1), ..])
+        )
+    }
+
+    /// Returns whether an error of the running async call is certain to reject `result` without passing a `catch` of the script.
+    pub fn is_uncaught_until(&mut self, result: HeapId) -> Result<bool, Trap> {
+        let own = self
+            .state
+            .resumed
+            .and_then(|call| self.node(call).slot(coroutine::RESULT).as_node());
+        let mut visited = Vec::from_iter(own);
+        let mut next = 0;
+        while let Some(id) = visited.get(next).copied() {
+            self.spend(1)?;
+            if next > VISITED_MAX || self.may_catch(id) {
+                return Ok(false);
+            }
+            let receivers: Vec<HeapId> = self
+                .receivers(id)
+                .filter(|it| !visited.contains(it))
+                .collect();
+            visited.extend(receivers);
+            next += 1;
+        }
+        Ok(visited.contains(&result))
+    }
+
+    fn may_catch(&self, listener: HeapId) -> bool {
+        let is_script = |function: &Value<'p>| {
+            let details = self
+                .function_index(function)
+                .and_then(|it| self.code.details(it));
+            details.is_some_and(|it| it.origin != FileOrigin::Runtime)
+        };
+        let node = self.node(listener);
+        match node.class {
+            Class::Reaction => {
+                let callback = self.field(listener, reaction::ON_REJECTED);
+                // `allSettled` and `any` collect an error, with more slots than a `reject` function has.
+                let native = self.node_of(&callback, Class::Native);
+                is_script(&callback) || native.is_some_and(|it| self.node(it).slots.len() > 1)
+            }
+            Class::AsyncCall | Class::AsyncGenerator => {
+                let function = self.field(listener, coroutine::FUNCTION);
+                let Some(called) = self
+                    .script_function(function)
+                    .filter(|_| is_script(&function))
+                else {
+                    return false;
+                };
+                let code = called.0;
+                let points = code
+                    .resumptions
+                    .iter()
+                    .filter(|it| it.instruction == node.word);
+                // The outermost handler rejects the call's own promise.
+                let mut handlers = points.flat_map(|it| it.handlers.iter().skip(1));
+                handlers.any(|(_, op)| {
+                    !self.is_finally(code.index, code.origins[*op as usize].start as usize)
+                })
+            }
+            _ => false,
+        }
     }
 
     /// Notes that a rejection callback is about to receive a value.

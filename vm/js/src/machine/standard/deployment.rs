@@ -35,7 +35,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Like `is_deploying_package`, but also if the package has called an API of the runtime, such as `Intl`.
-    fn is_deploying_for_package(&self) -> bool {
+    pub fn is_deploying_for_package(&self) -> bool {
         let is_caller = |function: &FunctionIndex| {
             let details = self.code.details(*function);
             details.is_none_or(|details| details.origin != FileOrigin::Runtime)

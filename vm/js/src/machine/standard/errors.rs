@@ -22,6 +22,16 @@ const FRAMES_MAX: usize = 10;
 const AWAITERS_MAX: usize = 32;
 const FRAME_PREFIX: &str = "\n    at ";
 
+fn format_frames(frames: &[StackFrame]) -> String {
+    let format = |it: &StackFrame| {
+        format!(
+            "{FRAME_PREFIX}{} ({}:{}:{})",
+            it.function, it.file, it.line, it.column
+        )
+    };
+    frames.iter().map(format).collect()
+}
+
 impl<'p> Machine<'p> {
     /// Creates an error with a stack. It never fails; the next allocation notices an exceeded limit.
     pub fn new_error(&mut self, kind: ErrorKind, message: impl Into<Text>) -> HeapId {
@@ -75,6 +85,31 @@ impl<'p> Machine<'p> {
     /// Sets the `stack` property of an error to the calls that await a promise.
     pub fn capture_awaiters(&mut self, error: HeapId, promise: HeapId) {
         self.set_stack(error, &self.awaiting_sites(promise));
+    }
+
+    /// Adds the frames of the worker that has thrown an error to its stack. The first frame is the place to fix: that of a
+    /// bug, or else the call that was refused.
+    pub fn add_remote_frames(&mut self, error: HeapId, frames: &[StackFrame], is_bug: bool) {
+        let Some(stack) = self
+            .plain_text(error, "stack")
+            .filter(|_| !frames.is_empty())
+        else {
+            return;
+        };
+        let mut stack = stack.to_string_lossy();
+        let separator = format!("{FRAME_PREFIX}a remote call");
+        if is_bug {
+            let top = stack.find(FRAME_PREFIX).unwrap_or(stack.len());
+            stack.insert_str(top, &(format_frames(frames) + &separator));
+        } else {
+            stack.push_str(&(separator + &format_frames(frames)));
+        }
+        self.allocated_bytes += stack.len() as u64;
+        self.node_mut(error).properties.insert(
+            &"stack".into(),
+            Slot::from(stack.as_str()),
+            Attributes::METHOD,
+        );
     }
 
     /// Returns the position of the first call that awaits a promise, then of the call that awaits that one, and so on.
@@ -146,17 +181,10 @@ impl<'p> Machine<'p> {
             .filter(|(function, _)| is_visible(*function))
             .take(FRAMES_MAX);
         let mut stack = self.error_summary(error);
-        for frame in script_stack(self.code, &visible.copied().collect()) {
-            let StackFrame {
-                function,
-                file,
-                line,
-                column,
-            } = frame;
-            stack.push_str(&format!(
-                "{FRAME_PREFIX}{function} ({file}:{line}:{column})"
-            ));
-        }
+        stack.push_str(&format_frames(&script_stack(
+            self.code,
+            &visible.copied().collect(),
+        )));
         self.allocated_bytes += 256 + stack.len() as u64;
         self.meter.add(8 + 4 * sites.len() as u64);
         self.node_mut(error).properties.insert(

@@ -90,6 +90,12 @@ impl<'a> TaskChecker<'a> {
         past: Result<&Past, &str>,
         context: &TurnContext<'_>,
     ) -> Decision {
+        // A replayed heap is stored as it is, so the random values of its new fields need a seed that is secret.
+        let last = past.ok().and_then(|past| past.turns.last());
+        let context = &TurnContext {
+            seed: last.map_or(context.seed, |turn| turn.seed),
+            ..*context
+        };
         let run = Run {
             core,
             tasks: &tasks.collected(),

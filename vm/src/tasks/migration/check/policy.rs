@@ -41,7 +41,10 @@ impl Policy {
             }
             DifferenceKind::Unchecked => accepted.history || (accepted.order && !self.is_strict),
             DifferenceKind::Recomputed => accepted.recompute,
-            DifferenceKind::Timer => true,
+            DifferenceKind::Timer
+            | DifferenceKind::SetAside
+            | DifferenceKind::Returned
+            | DifferenceKind::Discarded => true,
         }
     }
 
@@ -56,7 +59,11 @@ impl Policy {
         let is_settled =
             self.is_between_messages || self.remainders[0].digest == self.remainders[1].digest;
         match finding.kind() {
-            DifferenceKind::Output | DifferenceKind::Timer => true,
+            DifferenceKind::Output
+            | DifferenceKind::Timer
+            | DifferenceKind::SetAside
+            | DifferenceKind::Returned
+            | DifferenceKind::Discarded => true,
             DifferenceKind::Removed => {
                 is_settled
                     || finding.is_minor

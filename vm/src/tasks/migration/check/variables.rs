@@ -84,7 +84,8 @@ impl<'a> Heap<'a> {
     fn is_live(&self, binding: &Binding<'_>) -> bool {
         binding.register.is_none_or(|(index, at, slot)| {
             self.unit.function(index).is_none_or(|parts| {
-                let body = Body::of(self.unit.code, index, parts, &[], &Renames::new());
+                let none = Renames::new();
+                let body = Body::of(self.unit.code, index, parts, &|_| 0, &none, &none);
                 Flow::new(self.unit.code, parts.0, &body).is_live(slot, at)
             })
         })

@@ -78,7 +78,8 @@ impl<'p> Scheduler<'_, 'p> {
     pub(crate) fn report_committed_saga(&mut self, handler: Option<HeapId>) {
         let has_committed = (self.ledger().spaces_of(handler))
             .any(|(_, space)| space.has_committed && space.cause.generation > 0);
-        if has_committed {
+        // The retry of a dead letter skips the steps of such a saga.
+        if has_committed && !self.accounts_for_methods() {
             let at =
                 Location::Offset(self.setting.definition.span.start).line(self.setting.program);
             let detail = "the work failed after its saga had completed, so the caller's retry repeats the saga's \

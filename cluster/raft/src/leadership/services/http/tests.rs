@@ -37,6 +37,7 @@ fn dispatch() -> Dispatch {
         token: Some([10; 32]),
         clearance: Clearance::Shared,
         released_ms: None,
+        permit: None,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests of the record of whether a request has left, through the failures that its caller receives.
 
-use super::limits::limit;
+use super::limits::{limit, renew};
 use super::turns::in_flight;
 use super::*;
 use crate::entries::dispatch::Clearance;
@@ -196,4 +196,20 @@ fn a_request_from_before_the_upgrade_counts_as_sent() {
     report(&mut bench, &request, answer("1"));
     bench.advance(HOUR_MS);
     assert!(bench.dispatched()[0].may_repeat);
+}
+
+#[test]
+fn a_request_stays_unsent_while_its_permit_is_renewed() {
+    let mut bench = shard(vm::semantics::LATEST);
+    bench.one(limit("Mail", 0, 1));
+    let request = start(&mut bench, "a", "Mail", HOUR_MS).unwrap();
+    assert!(report(&mut bench, &request, RequestEvent::Unsent(0)));
+    let request = fail_over(&mut bench);
+    assert!(renew(&mut bench, &request));
+    bench.advance(1000);
+    let request = bench.dispatched().remove(0);
+    assert_eq!(
+        (request.clearance, request.may_repeat),
+        (Clearance::Withheld(1), false)
+    );
 }

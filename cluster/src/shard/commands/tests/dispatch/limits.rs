@@ -167,3 +167,64 @@ fn a_worker_that_takes_the_name_of_a_service_leaves_no_permits() {
     );
     assert_eq!((bench.dispatched(), permits(&bench)), (vec![], (0, 0)));
 }
+
+/// Gives up the permit of a request, as a leader does.
+pub(super) fn renew(bench: &mut Bench, request: &Dispatch) -> bool {
+    let permit = request.permit.as_ref().unwrap();
+    let event = RequestEvent::Renew {
+        permit: permit.number,
+        is_used: permit.is_used,
+    };
+    report(bench, request, event)
+}
+
+#[test]
+fn renewed_permits_keep_their_order_and_yield_to_urgent_requests() {
+    let mut bench = limited("Mail", 0, 1);
+    let first = start(&mut bench, "News/a", "a", 3).remove(0);
+    bench.advance(1000);
+    let second = bench.dispatched().remove(0);
+    assert!(renew(&mut bench, &second) && renew(&mut bench, &first));
+    send_json(
+        &mut bench,
+        "News/h",
+        r#"{ "tag": "h", "priority": "high" }"#,
+    );
+    bench.reopen(Arc::new(ScriptEngine));
+    bench.advance(1000);
+    assert_eq!(tags(&bench.dispatched()), "h");
+    for earlier in [first, second] {
+        bench.advance(1000);
+        let sent = bench.dispatched();
+        assert_eq!((sent.len(), sent[0].stamp.id), (1, earlier.stamp.id));
+        assert_eq!((sent[0].attempt, sent[0].may_repeat), (1, false));
+        assert!(!renew(&mut bench, &earlier), "the report is a duplicate");
+    }
+}
+
+#[test]
+fn the_repeats_of_a_new_leader_follow_the_rate_and_keep_their_concurrency() {
+    let mut bench = limited("Mail", 2, 1);
+    start(&mut bench, "News/a", "a", 2);
+    bench.advance(1000);
+    send_json(
+        &mut bench,
+        "News/h",
+        r#"{ "tag": "h", "priority": "high" }"#,
+    );
+    let repeats = in_flight(&bench);
+    assert!(repeats.iter().all(|request| renew(&mut bench, request)));
+    report(
+        &mut bench,
+        &repeats[1],
+        RequestEvent::Working { for_ms: 9000 },
+    );
+    bench.advance(1000);
+    let repeat = bench.dispatched().remove(0);
+    assert_eq!(repeat.stamp.id, repeats[0].stamp.id);
+    assert!(repeat.may_repeat && !repeat.permit.unwrap().is_used);
+    for _ in 0..2 {
+        bench.advance(1000);
+        assert_eq!((bench.dispatched(), permits(&bench)), (vec![], (2, 1)));
+    }
+}

@@ -194,3 +194,31 @@ fn requests_from_before_the_upgrade_are_served_in_turns() {
     assert_eq!(bench.shard.state_hash(), upgraded(true).shard.state_hash());
     assert_eq!(serve(&mut bench, true), "aaaara");
 }
+
+#[test]
+fn descendants_take_the_turns_of_their_tenant() {
+    const TREE: &str = "import { call, sleep, spawn, workflow } from 'troupe';
+const Leaf = workflow(async ({ tag }) => { await sleep(tag === 'a' ? 10 : 20); await call('Mail', { tag }); });
+const Branch = workflow(async input => spawn(Leaf, input));
+export const Root = workflow(async ({ tag, count, size }) =>
+  Promise.all(Array.from({ length: count }, () => spawn(Branch, { tag, padding: 'x'.repeat(size) }))));
+export { Branch, Leaf };";
+    let latest = vm::semantics::LATEST;
+    // A large run is stored in segments.
+    for (semantics, size, expected) in [
+        (Semantics::new(6), 0, "aaaab"),
+        (latest, 0, "aabaa"),
+        (latest, 40_000, "aabaa"),
+    ] {
+        let mut bench = batches(semantics, 1);
+        deploy(&mut bench, "b.js", TREE);
+        for (key, tag, count) in [("{a}1", "a", 2), ("{a}2", "a", 2), ("b", "b", 1)] {
+            let input = format!(r#"{{ "tag": "{tag}", "count": {count}, "size": {size} }}"#);
+            bench.start_with(&format!("Root/{key}"), Some(body(&input)));
+        }
+        bench.reopen(Arc::new(ScriptEngine));
+        bench.advance(10);
+        bench.advance(10);
+        assert_eq!(serve(&mut bench, true), expected, "{size}");
+    }
+}

@@ -142,6 +142,33 @@ fn erase(bench: &mut Bench, target: &str) -> Vec<EraseStep> {
 }
 
 #[test]
+fn an_erasure_counts_the_steps_whose_outcome_was_lost() {
+    let mut bench = Bench::new();
+    for _ in 0..600 {
+        bench.send("Counter/a", &[]);
+    }
+    let steps_with_kill = bench.view("Counter/a").unwrap().step + 1;
+    let stamp = bench.gateway().stamp;
+    let mut next = Some(EraseStep::Find);
+    let mut steps = 0;
+    while let Some(step) = next {
+        let command = Command::Erase(Erase {
+            target: address("Counter/a"),
+            stamp: stamp.clone(),
+            force: true,
+            step,
+        });
+        bench.one(command.clone());
+        let Outcome::Erased(erased) = bench.one(command) else {
+            panic!("{step:?} was rejected");
+        };
+        steps += erased.steps;
+        next = erased.next;
+    }
+    assert_eq!(steps, steps_with_kill);
+}
+
+#[test]
 fn erasing_removes_all_data_of_one_instance() {
     for target in ["Person/p", "Other/p"] {
         let mut bench = bench(4);

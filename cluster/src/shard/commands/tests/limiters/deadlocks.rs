@@ -38,16 +38,16 @@ fn after(messages: &[(&str, &str)]) -> Pair {
 
 /// Returns the description of an instance's deadlock, and the number of reads that the search took.
 fn search(pair: &Pair, instance: &str) -> (Option<String>, usize) {
-    let (mut search, mut reads) = (Search::new(address(instance)), 0);
+    let (mut search, mut reads) = (Search::default(), 0);
     loop {
-        let node = match search.advance() {
-            Step::Read(node) => node,
+        let (node, from) = match search.advance(&address(instance)) {
+            Step::Read(node, from) => (node, from),
             Step::Done(found) => return (found.map(|found| found.to_string()), reads),
         };
         let store = pair.0[shard(node.address())].shard.store();
         let program =
             |id| Ok(query::decoded_program(store, id)?.map(|(program, _)| Arc::new(program)));
-        let blocked = read(store, &node, program).unwrap();
+        let blocked = read(store, &node, from, program).unwrap();
         search.add(node, blocked);
         reads += 1;
     }
@@ -108,4 +108,29 @@ fn waiting_for_something_that_continues_is_no_deadlock() {
     ]);
     pair.settle(false);
     assert_eq!(search(&pair, "Nested/0").0, None);
+}
+
+#[test]
+fn an_upgrade_indexes_the_waits_of_stored_runs() {
+    use vm::waiting::WaitState;
+
+    let mut bench = crate::shard::commands::tests::scripts::bench(&[("test.js", SCRIPT)]);
+    bench.one(Command::SetSemantics(Semantics::new(6)));
+    for key in 0..40 {
+        send_json(&mut bench, &format!("Account/{key}"), r#"{ "to": "0" }"#);
+    }
+    bench.advance(10);
+    assert_eq!(
+        query::waits::counts(bench.shard.store(), None).unwrap(),
+        None
+    );
+    bench.reopen(Arc::new(crate::engine::script::ScriptEngine));
+    bench.one(Command::SetSemantics(Semantics::new(7)));
+    receipt(bench.kill("Account/39"));
+    bench.one(Command::Continue);
+    let store = bench.shard.store();
+    let counts = query::waits::counts(store, None).unwrap().unwrap();
+    assert_eq!(counts[0].1.by_state(39), [(WaitState::Calling, 39)]);
+    let suspects = query::waits::suspects(store, &query::waits::Cursor::default(), 10).unwrap();
+    assert_eq!(suspects, [(bench.now_ms, address("Account/0"))]);
 }

@@ -3,7 +3,9 @@ import { ActionIcon, Text, Title } from "@mantine/core";
 import { ChevronDown, ChevronUp } from "lucide-react";
 import { createElement, type CSSProperties, type ReactNode, useState } from "react";
 import { CodeView } from "../../../components/Code";
+import { CommandLine } from "../../../components/CommandLine";
 import { JsonView } from "../../../components/JsonView";
+import { troupe } from "../../../lib/command";
 import { useUrlState } from "../../../lib/navigation";
 import { statusIcon, type Tone, TONE_COLORS } from "../../../lib/status";
 import { usePastStep } from "../../past";
@@ -56,10 +58,15 @@ function Details({ instance, scope }: ScopeProps): ReactNode {
         </Block>
       )}
       {instance.computed && <Sources computed={instance.computed} />}
+      {instance.deadlock && (
+        <Block title="End the deadlock by failing one of its calls">
+          <CommandLine command={troupe("unblock", `${instance.name}/${instance.key}`)} />
+        </Block>
+      )}
       <Calls instance={instance} />
       {!error && !instance.computed && <Waits instance={instance} />}
       {lastError && <Failure instance={instance} error={lastError} isResolved />}
-      {instance.labels_error && <Block title="The labels could not be computed">{instance.labels_error}</Block>}
+      {instance.labels_error && <Block title="Labels are missing">{instance.labels_error}</Block>}
       <Unresolved instance={instance} />
       <DeadLetters instance={instance} />
     </>

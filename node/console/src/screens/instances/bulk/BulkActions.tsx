@@ -5,7 +5,7 @@ import { useAction } from "../../../api/useAction";
 import { ActionMenu } from "../../../components/ActionMenu";
 import { lazyPart } from "../../../components/lazyPart";
 import { formatCount } from "../../../lib/format";
-import type { InstanceFilter } from "../filters/filter";
+import { type InstanceFilter, isUnfiltered } from "../filters/filter";
 import { ACTIONS, type BatchAction, type BatchTarget } from "./batch";
 import type { DryRun } from "./DryRunDialog";
 import { useDialogOpener } from "./useDialogOpener";
@@ -24,7 +24,9 @@ interface BulkActionsProps {
 
 export function BulkActions({ selected, filter, disabledReason }: BulkActionsProps): ReactElement {
   const [dryRun, setDryRun] = useState<DryRun>();
-  const target: BatchTarget = selected.length > 0 ? { instances: selected } : { filter };
+  // A batch requires a condition, so "everything" is spelled as a start time that always holds.
+  const conditions = filter && isUnfiltered(filter) ? { since_ms: 0 } : filter;
+  const target: BatchTarget = selected.length > 0 ? { instances: selected } : { filter: conditions };
   const start = useAction(async (action: BatchAction) => {
     setDryRun({ target, batch: await api.POST("/v1/batches", { body: { action, ...target, dry_run: true } }) });
   });

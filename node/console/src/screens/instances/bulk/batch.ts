@@ -8,7 +8,7 @@ import { option, troupe } from "../../../lib/command";
 import { plural } from "../../../lib/format";
 import { useGo } from "../../../lib/navigation";
 import { paths } from "../../../lib/paths";
-import { filterOptions, isUnfiltered } from "../filters/filter";
+import { filterOptions } from "../filters/filter";
 
 export type Batch = Schemas["BatchView"];
 export type BatchAction = Schemas["BatchAction"];
@@ -34,7 +34,7 @@ export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; dan
     label: "Retry",
     icon: RotateCw,
     danger: false,
-    effect: "Each call that waits for a retry is resent now, with the same idempotency key.",
+    effect: "Each call or step that waits for a retry is tried now, with the same idempotency key.",
   },
   dismiss: {
     label: "Dismiss",
@@ -69,9 +69,7 @@ export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; dan
 /** Returns the command that applies an action to a target. */
 export function batchCommand(action: BatchAction, { filter, instances }: BatchTarget): string {
   if (!filter) return troupe("batch", action, instances ?? []);
-  // The command requires a condition, so "everything" is spelled as a start time that always holds.
-  const conditions = filterOptions(isUnfiltered(filter) ? { since_ms: 0 } : filter);
-  return troupe("batch", action, option("--worker", filter.worker), conditions);
+  return troupe("batch", action, option("--worker", filter.worker), filterOptions(filter));
 }
 
 /** Returns a batch, and polls it unless it has completed. */

@@ -7,7 +7,7 @@ import { useWorkers } from "../../../api/queries";
 import { useUrlState } from "../../../lib/navigation";
 import { useReadableWorkers } from "../counts";
 import { ClearFilters, SelectFilter, TextFilter } from "./controls";
-import { FILTER_PARAMS, labelPairs, STATUSES, whereOf } from "./filter";
+import { FILTER_PARAMS, labelPairs, STATUSES, WAIT_STATES, whereOf } from "./filter";
 import { TimeFilter } from "./TimeFilter";
 
 function LabelFilter(): ReactElement {
@@ -59,6 +59,7 @@ interface FilterBarProps {
 export function FilterBar({ defaultWorker, forStateQuery }: FilterBarProps): ReactElement {
   const [params] = useUrlState();
   const workers = useReadableWorkers();
+  const statuses = forStateQuery ? STATUSES : [...STATUSES, ...WAIT_STATES];
   return (
     <Group gap="xs" align="flex-start" role="search" aria-label="Instance filters">
       <SelectFilter
@@ -68,7 +69,7 @@ export function FilterBar({ defaultWorker, forStateQuery }: FilterBarProps): Rea
         options={workers}
         fallback={defaultWorker}
       />
-      <SelectFilter param="status" label="Status" placeholder="Any status" options={STATUSES} width={130} />
+      <SelectFilter param="status" label="Status" placeholder="Any status" options={statuses} width={130} />
       <TextFilter param="key_prefix" label="Key prefix" width={110} />
       {!forStateQuery && (
         <>

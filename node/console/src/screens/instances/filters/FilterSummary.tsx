@@ -37,7 +37,7 @@ export function FilterSummary({ filter }: { filter: InstanceFilter | null | unde
         ["program", filter.program?.slice(0, 8)],
         ["error", filter.code],
         ["failure group", filter.problem],
-        ["started", describeBounds(filter, zone)],
+        ["started", describeBounds({ ...filter, since_ms: filter.since_ms || undefined }, zone)],
       ]}
     />
   );

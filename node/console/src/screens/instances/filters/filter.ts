@@ -6,6 +6,9 @@ import { boundsOptions, TIME_PARAMS, timeBounds } from "./timeRange";
 
 export type InstanceFilter = Schemas["InstanceFilter"];
 
+/** The reasons for the status `waiting`. The filter `status` accepts them too. */
+export const WAIT_STATES = ["idle", "sleeping", "calling", "queued", "retrying", "deadlocked"];
+
 export const STATUSES = ["waiting", "backing-off", "paused", "suspended", "failed", "completed", "cancelled", "killed"];
 export const FILTER_PARAMS = ["worker", "status", "where", "key_prefix", "program", "code", "problem", ...TIME_PARAMS];
 
@@ -56,7 +59,7 @@ export function isUnfiltered(filter: InstanceFilter): boolean {
 export function matchesFilter(row: Schemas["InstanceSummary"], filter: InstanceFilter): boolean {
   const { status, where, program, code, since_ms, before_ms } = filter;
   return (
-    (!status || row.status === status || (status === "killed" && row.status === "cancelled")) &&
+    (!status || [row.status, row.wait_state].includes(status) || (status === "killed" && row.status === "cancelled")) &&
     [...new URLSearchParams(where ?? "")].every(([name, value]) => row.labels?.[name] === value) &&
     row.program.startsWith(program?.toLowerCase() ?? "") &&
     (!code || row.error?.code === code) &&

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use cluster::record::{DisplayStatus, InstanceCounts};
 use cluster_raft::Groups;
 use cluster_raft::state_machine::activity::WorkerActivity;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -66,6 +67,7 @@ const COUNTERS: [Counter; 10] = [
 pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
     let instances = groups.instance_counts();
     encode_counters(out, &activity(groups, instances.keys()))?;
+    encode_waits(out, groups, instances.clone())?;
     let (metric, help) = ("troupe_worker_mailbox_messages", "Messages in mailboxes");
     let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
     for (worker, count) in groups.backlog() {
@@ -135,6 +137,50 @@ fn encode_counters(out: &mut DescriptorEncoder<'_>, activity: &Activity) -> fmt:
             ];
             ConstCounter::new(count).encode(family.encode_family(&labels)?)?;
         }
+    }
+    Ok(())
+}
+
+fn encode_waits(
+    out: &mut DescriptorEncoder<'_>,
+    groups: &Groups,
+    instances: BTreeMap<Address, InstanceCounts>,
+) -> fmt::Result {
+    let waits = groups.wait_counts();
+    let help = "Waiting instances by the reason for their wait";
+    let mut family =
+        out.encode_descriptor("troupe_waiting_instances", help, None, MetricType::Gauge)?;
+    for (worker, mut counts) in instances {
+        let waiting = *counts.of(DisplayStatus::Waiting);
+        let own = waits
+            .as_ref()
+            .map(|all| all.get(&worker).copied().unwrap_or_default());
+        for (state, count) in own.iter().flat_map(|it| it.by_state(waiting)) {
+            let labels = [
+                ("namespace", worker.namespace().as_str()),
+                ("worker", worker.name()),
+                ("state", state.as_str()),
+            ];
+            ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
+        }
+    }
+    let help = "Messages that wait for the start of a workflow";
+    let mut family = out.encode_descriptor(
+        "troupe_worker_early_messages",
+        help,
+        None,
+        MetricType::Gauge,
+    )?;
+    for (worker, counts) in waits
+        .iter()
+        .flatten()
+        .filter(|(_, it)| it.early_messages() > 0)
+    {
+        let labels = [
+            ("namespace", worker.namespace().as_str()),
+            ("worker", worker.name()),
+        ];
+        ConstGauge::new(counts.early_messages()).encode(family.encode_family(&labels)?)?;
     }
     Ok(())
 }

@@ -55,7 +55,10 @@ impl Endpoint {
             }
         };
         let texts: Vec<String> = rule.secrets.iter().filter_map(read).collect();
-        let lines = texts.iter().flat_map(|text| text.lines());
+        let lines = texts
+            .iter()
+            .flat_map(|text| text.split(['\r', '\n']))
+            .filter(|line| !line.is_empty());
         let keys =
             Vec::from_iter(lines.filter_map(|line| signature::key(rule.scheme, line.trim())));
         if !keys.is_empty() {

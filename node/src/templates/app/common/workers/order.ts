@@ -1,6 +1,6 @@
 // One order, from payment to shipment. It runs inside Troupe, which stores its state at every `await`.
 
-import { FinalError, emit, saga, step, until, workflow } from "troupe";
+import { FinalError, allMethodsFinished, emit, saga, step, until, workflow } from "troupe";
 import { Payment } from "../services/payment.ts"; // its methods send requests to the service's process
 
 export interface Purchase { id: string; item: string; cents: number }
@@ -12,7 +12,7 @@ export const Order = workflow(class {
 
   async run({ id, item, cents }: Purchase): Promise<Receipt> {
     emit({ status: "placed" });
-    return saga(async () => {
+    const receipt = await saga(async () => {
       // Failed requests are retried, so an order outlasts an outage of the service.
       const charge = await step("charge", () => Payment.charge({ order: id, cents }), {
         // Runs if the order fails or is cancelled after it has been charged.
@@ -27,6 +27,9 @@ export const Order = workflow(class {
       emit({ status: "shipped" });
       return { item, cents, charge: charge.id, tracking: this.parcel.tracking };
     });
+    // Returning ends the run, and would cut off a method that still waits.
+    await until(allMethodsFinished);
+    return receipt;
   }
 
   ship(parcel: Parcel): Parcel {

@@ -4,6 +4,7 @@ mod calls;
 mod late_catches;
 mod suspending_throws;
 
+use oxc_ast::ast::CallExpression;
 use vm::source::diagnostic::Diagnostic;
 
 use super::script::Script;
@@ -23,4 +24,9 @@ pub(super) fn has_retries(script: &Script<'_, '_, '_>) -> bool {
         matches!(script.callee(call), Some("step" | "service"))
             || receiver(script, call).is_some_and(Receiver::is_retried)
     })
+}
+
+/// Returns whether a call waits for the answer to a request.
+pub(super) fn is_request<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> bool {
+    receiver(script, call).is_some()
 }

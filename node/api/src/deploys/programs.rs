@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::ServiceView;
+use crate::ServiceView;
 
 /// The scripts to compile and deploy.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -145,6 +145,52 @@ pub struct DeployResponse {
     /// The deployed workers that their file or project no longer defines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obsolete: Vec<ObsoleteView>,
+    /// The releases, remarks and stranded actors.
+    #[serde(flatten)]
+    pub outcome: DeployOutcome,
+}
+
+/// The results that deploys and rollbacks have in common.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct DeployOutcome {
+    /// The current release of each project that the request concerns.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub releases: Vec<ReleasedView>,
+    /// The actors that keep running reverted code, other than to finish a method. If there are any, the return to the
+    /// earlier code is incomplete, and the command exits with 1.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stranded: Vec<StrandedView>,
+    /// Effects that the user should know of, as text for display.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Risks that have not prevented the change, as text for display.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+/// The release of a project after a request.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ReleasedView {
+    /// The project's name.
+    pub project: String,
+    /// The release's number. A dry run, or a request that changes nothing, keeps the previous number.
+    pub number: u64,
+    /// The release to which a rollback of the project returns.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restores: Option<u64>,
+}
+
+/// Instances of an actor that cannot return to an earlier program.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct StrandedView {
+    /// The actor's name.
+    pub name: String,
+    /// The number of instances.
+    pub instances: u64,
+    /// The keys of a few of them. Empty if the rollback undeploys the actor, which affects all.
+    pub examples: Vec<String>,
+    /// The reason why they cannot return.
+    pub why: String,
 }
 
 /// A deployed worker that its file or project no longer defines.
@@ -172,6 +218,9 @@ pub struct RollbackResponse {
     /// The migration results for running instances, including children that the program does not export.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrated: Vec<MigratedView>,
+    /// The releases, remarks and stranded actors.
+    #[serde(flatten)]
+    pub outcome: DeployOutcome,
 }
 
 /// The migration result for the running instances of one worker.
@@ -179,6 +228,9 @@ pub struct RollbackResponse {
 pub struct MigratedView {
     /// The worker's name.
     pub name: String,
+    /// Its name in the new program, if it has been renamed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub present_name: Option<String>,
     /// The number of migrated instances.
     pub moved: u64,
     /// The number of instances that were restarted in the new program.
@@ -300,6 +352,9 @@ pub struct ProgramView {
 pub struct WorkerView {
     /// The name to which messages are sent.
     pub name: String,
+    /// The worker's name in its deployed source, if it was renamed. `name` stays its first name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub present_name: Option<String>,
     /// Whether the worker is a daemon: one that is meant to run indefinitely and restarts after a failure.
     pub daemon: bool,
     /// Whether the worker has the `key` option, a function that selects the instance for each message.
@@ -319,6 +374,12 @@ pub struct WorkerView {
 }
 
 impl WorkerView {
+    /// Returns the name that the worker has in its source.
+    #[must_use]
+    pub fn shown_name(&self) -> &str {
+        self.present_name.as_ref().unwrap_or(&self.name)
+    }
+
     /// Returns a short label for the kind of worker.
     #[must_use]
     pub fn kind(&self) -> &'static str {
@@ -344,6 +405,9 @@ pub struct DeployedWorkerView {
     pub file: String,
     /// The content hash of the worker's program, in lower-case hexadecimal.
     pub program: String,
+    /// After an undeploy, what the worker leaves running.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 /// The deployed workers of a namespace.

@@ -1,9 +1,6 @@
-//! Expected failures: programs that Troupe does not yet run as their authors intend.
-//!
-//! Each test states the intent, and passes only while Troupe misses it in the known way. `docs/faults.md` lists them.
+//! Ordinary programs that must run as their authors intend, or else stop or report a problem.
 
-use std::collections::BTreeSet;
-use std::fmt::Debug;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::Body;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
@@ -12,7 +9,7 @@ use cluster::record::DisplayStatus;
 use sandbox::{Address, ExternalServices, Namespace, Sandbox, Settings};
 use serde_json::{Value, json};
 use vm::migration::{AcceptedRisks, Plan};
-use vm::{BuildLimits, Data, Limits, Program, Source};
+use vm::{BuildLimits, Data, Limits, Program};
 
 const PRELUDE: &str = r#"
 import { actor, remote, saga, service, sleep, step, until, workflow } from "troupe";
@@ -21,17 +18,6 @@ const bank = service("Bank");
 
 /// Long enough for every sleep and retry of these programs.
 const SETTLE_MS: u64 = 60_000;
-
-/// Fails if the intent is met, or if `actual` is not the `known` symptom of the fault.
-#[track_caller]
-fn expect_fault<T: Debug + PartialEq>(is_as_intended: bool, actual: &T, known: &T) {
-    assert!(
-        !is_as_intended,
-        "this fault is fixed: replace `expect_fault` with an assertion of the intent, remove `known_fault_` from the \
-         test's name, and remove the fault from docs/faults.md and README.md"
-    );
-    assert_eq!(actual, known, "the test fails, but not in the known way");
-}
 
 /// Performs one request per account and idempotency key. Its first HTTP response is a gateway timeout.
 #[derive(Default)]
@@ -79,9 +65,10 @@ fn address(text: &str) -> Address {
     Address::parse(Namespace::default(), text).unwrap()
 }
 
-fn deploy(sandbox: &mut Sandbox<Bank>, script: &str) -> Program {
-    let source = Source::new("shop.js", [PRELUDE, script].concat());
-    let compiled = compiler::compile(&source, &BuildLimits::default());
+fn deploy(sandbox: &mut Sandbox<Bank>, script: &str, manifest: Option<&str>) -> Program {
+    let mut files = BTreeMap::from([("shop.js".to_owned(), [PRELUDE, script].concat())]);
+    files.extend(manifest.map(|text| ("troupe.project.json".to_owned(), text.to_owned())));
+    let compiled = compiler::compile_files("shop.js", &files, &BuildLimits::default());
     let program = compiled.unwrap().program;
     let names = Vec::from_iter(program.workers().map(|worker| worker.name.as_str()));
     sandbox.deploy(&program, &names).unwrap();
@@ -96,8 +83,12 @@ struct Shop {
 
 impl Shop {
     fn start(script: &str) -> Shop {
+        Shop::with_manifest(script, None)
+    }
+
+    fn with_manifest(script: &str, manifest: Option<&str>) -> Shop {
         let mut sandbox = Sandbox::empty(Settings::default(), Bank::default()).unwrap();
-        let program = deploy(&mut sandbox, script);
+        let program = deploy(&mut sandbox, script, manifest);
         sandbox
             .start_once(&address("Order/1"), Data::Undefined)
             .unwrap();
@@ -127,21 +118,6 @@ impl Shop {
         !query::overview::problem_sizes(state).unwrap().is_empty()
             || !query::dead_letters(state, 0, 1).unwrap().is_empty()
     }
-
-    /// Expects that the order, which should stay paid, was refunded and has failed with `cause` in its error.
-    #[track_caller]
-    fn expect_wrong_refund(&self, cause: &str) {
-        let order = self.order();
-        let status = order.display_status();
-        let is_intact = matches!(status, DisplayStatus::Completed | DisplayStatus::Suspended);
-        expect_fault(
-            is_intact && self.ledger() == "charge",
-            &(status, self.ledger().as_str()),
-            &(DisplayStatus::Failed, "charge refund"),
-        );
-        let error = order.error.unwrap();
-        assert!(error.message.contains(cause), "another cause: {error:?}");
-    }
 }
 
 /// The payouts differ only in a header, and the client retries the first one after it has sent the others.
@@ -163,7 +139,7 @@ fn a_retried_function_reports_that_it_has_confused_similar_requests() {
 }
 
 #[test]
-fn known_fault_the_end_of_a_run_drops_the_refund_of_a_method() {
+fn the_end_of_a_run_reports_the_refund_that_it_cuts_off() {
     let mut shop = Shop::start(
         r#"
         const post = account => fetch("http://bank/", { method: "POST", headers: { account } }).then(response => response.json());
@@ -181,10 +157,15 @@ fn known_fault_the_end_of_a_run_drops_the_refund_of_a_method() {
         "#,
     );
     shop.send("withdraw");
-    expect_fault(
-        shop.ledger() == "charge refund" || shop.reports_a_problem(),
-        &(shop.order().display_status(), shop.ledger().as_str()),
-        &(DisplayStatus::Completed, "charge"),
+    assert_eq!(shop.order().display_status(), DisplayStatus::Completed);
+    assert_eq!(shop.ledger(), "charge");
+    let problems =
+        query::overview::problems(shop.sandbox.state(), &Namespace::default(), None).unwrap();
+    let mut reports = problems.groups.iter().flat_map(|group| &group.examples);
+    assert!(
+        reports.any(|report| report.message.contains("withdraw")
+            && report.message.contains("not sent: POST http://bank/")),
+        "{problems:?}"
     );
 }
 
@@ -208,11 +189,12 @@ export const Order = workflow(class {
 
 /// The deploy renames the method together with its caller, but the waiting order keeps the old name.
 #[test]
-fn known_fault_a_renamed_method_fails_waiting_workflows() {
+fn a_renamed_method_suspends_waiting_workflows_with_nothing_undone() {
     let mut shop = Shop::start(REWARDED_ORDER);
     let renamed = deploy(
         &mut shop.sandbox,
         &REWARDED_ORDER.replace("reward(", "addPoints("),
+        None,
     );
     let plan = Plan::new(
         &shop.program,
@@ -225,13 +207,19 @@ fn known_fault_a_renamed_method_fails_waiting_workflows() {
         .migrate(&address("Customer"), &shop.program, &plan)
         .unwrap();
     shop.send("ship");
-    shop.expect_wrong_refund("reward");
+    assert_eq!(shop.order().display_status(), DisplayStatus::Suspended);
+    assert_eq!(shop.ledger(), "charge");
+    let error = shop.order().error.unwrap();
+    assert!(error.message.contains("reward"), "{error:?}");
 }
 
-/// A bug should suspend the order with nothing undone, as it does in the order's own code.
 #[test]
-fn known_fault_a_bug_in_an_actor_refunds_its_caller() {
-    let mut shop = Shop::start(&REWARDED_ORDER.replace("+= points", "+= points.bonus.factor"));
+fn a_bug_in_an_actor_suspends_its_caller_with_nothing_undone() {
+    let script = REWARDED_ORDER.replace("+= points", "+= points.bonus.factor");
+    let mut shop = Shop::with_manifest(&script, Some(r#"{ "edition": 3, "retries": "requests" }"#));
     shop.send("ship");
-    shop.expect_wrong_refund("factor");
+    assert_eq!(shop.order().display_status(), DisplayStatus::Suspended);
+    assert_eq!(shop.ledger(), "charge");
+    let error = shop.order().error.unwrap();
+    assert!(error.message.contains("factor"), "{error:?}");
 }

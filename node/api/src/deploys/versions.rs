@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::SourceFile;
+use crate::SourceFile;
 
 /// The versions of a worker.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -1,0 +1,194 @@
+//! The retry of a dead letter repeats no effect, and loses none.
+
+use super::*;
+
+const SCRIPT: &str = r#"
+const pay = (name, options) => step(name, () => bank.pay(name), options);
+export const Balance = actor(class { async add(name) { await pay(name); } });
+export const Till = actor(class {
+  pending = ["a", "last", "b"];
+  count = 0;
+  async steps() {
+    const first = await step("first", async () => await bank.pay("first") + ++this.count);
+    await step("credit", () => remote(Balance, "1").add("credit"));
+    await pay("last");
+    await pay(first);
+  }
+  async bare() {
+    await bank.pay("request");
+    remote(Balance, "1", { wait: false }).add("send");
+    await remote(Balance, "1").add("call");
+    await bank.pay("last");
+  }
+  async undone() {
+    await saga(() => pay("kept", { undo: () => bank.pay("wrong") }));
+    await saga(async () => {
+      await pay("charge", { undo: () => bank.pay("refund") });
+      await pay("last");
+    });
+  }
+  async partial() { await step("both", async () => [await bank.pay("first"), await bank.pay("last")]); }
+  async items() { await forEach(["a", "b", "last", "c"], name => step("item", () => bank.pay(name))); }
+  async notified() {
+    await pay("last").catch(async error => {
+      await pay("notice");
+      throw error;
+    });
+  }
+  async uuid() {
+    const id = crypto.randomUUID();
+    const stored = await step("store", async () => await bank.pay("store") && id);
+    await pay("last");
+    await pay(stored === id ? "same" : "other");
+  }
+  async draining() {
+    for (; this.pending.length > 0; this.pending.shift()) await step("item", () => bank.pay(this.pending[0]), { repeat: true });
+  }
+  async fallback() {
+    await pay("card").catch(() => pay("invoice"));
+    await pay("last");
+  }
+  async local() {
+    let id;
+    await step("create", async () => { id = await bank.pay("id"); });
+    await pay("last");
+    await pay(`${id}!`);
+  }
+  async compensated() {
+    await pay("charge");
+    await pay("last").catch(async error => {
+      await pay("refund");
+      throw error;
+    });
+  }
+  async renamed() {
+    await step(`charge ${++this.count}`, () => bank.pay("charge"));
+    await pay("last");
+  }
+  async counting() {
+    this.count++;
+    await pay("last");
+  }
+  async guarded() {
+    if (this.isSeen) return;
+    this.isSeen = true;
+    await pay("last");
+  }
+  async doubt() {
+    await pay("lost", { timeout: "1s", retry: { attempts: 1 }, otherwise: error => { throw error; } });
+  }
+});
+"#;
+
+impl Shop {
+    /// Makes a method fail, and returns what it has performed.
+    fn fail(&mut self, method: &str) -> String {
+        self.sandbox.services_mut().refused = vec!["last", "card"];
+        self.send(&format!("Till/{method}"), method);
+        self.performed()
+    }
+
+    fn retry_days_later(&mut self) -> String {
+        self.wait(3 * 24 * 60 * MINUTE_MS);
+        let letters = query::dead_letters(self.sandbox.state(), 0, 10).unwrap();
+        assert_eq!(letters.len(), 1, "{letters:?}");
+        self.sandbox.retry_dead_letter(letters[0].0).unwrap();
+        self.wait(MINUTE_MS);
+        self.performed()
+    }
+
+    fn fix_and_retry(&mut self) -> String {
+        self.sandbox.services_mut().refused.clear();
+        self.retry_days_later()
+    }
+}
+
+#[test]
+fn a_retry_performs_only_what_was_refused_or_undone() {
+    for rules in RULES {
+        let mut shop = Shop::new(rules, SCRIPT);
+        for (method, expected) in [
+            ("steps", ["first credit", "", "last first1"]),
+            ("bare", ["request send call", "", "last"]),
+            (
+                "undone",
+                ["kept charge refund", "charge refund", "charge last"],
+            ),
+            ("local", ["id", "", "last id!"]),
+            ("partial", ["first", "", "last"]),
+            ("items", ["a b", "", "last c"]),
+            ("notified", ["notice", "", "last"]),
+            ("uuid", ["store", "", "last same"]),
+        ] {
+            let performed = [
+                shop.fail(method),
+                shop.retry_days_later(),
+                shop.fix_and_retry(),
+            ];
+            assert_eq!(performed, expected, "{method} with {rules}");
+        }
+    }
+}
+
+#[test]
+fn a_retry_asks_before_it_may_repeat_or_lose_a_write() {
+    for rules in RULES {
+        let mut shop = Shop::new(rules, SCRIPT);
+        for (method, code, decision, performed) in [
+            (
+                "compensated",
+                "E0364",
+                json!({ "action": "resend" }),
+                "charge last",
+            ),
+            (
+                "renamed",
+                "E0362",
+                json!({ "action": "answer", "value": 1 }),
+                "last",
+            ),
+            ("draining", "E0364", json!({ "action": "resend" }), "last b"),
+            (
+                "fallback",
+                "E0364",
+                json!({ "action": "fail", "message": "paid" }),
+                "last",
+            ),
+            (
+                "doubt",
+                "E0362",
+                json!({ "action": "answer", "value": 1 }),
+                "",
+            ),
+        ] {
+            let instance = format!("Till/{method}");
+            shop.fail(method);
+            assert_eq!(shop.fix_and_retry(), "", "{method} with {rules}");
+            assert_eq!(
+                shop.status(&instance),
+                format!("suspended {code}"),
+                "{method} with {rules}"
+            );
+            shop.resume(&instance, Some(decision));
+            assert_eq!(
+                [shop.performed(), shop.status(&instance)],
+                [performed, "waiting"],
+                "{method} with {rules}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_retry_reports_what_the_changed_fields_do_to_it() {
+    let mut shop = Shop::new("requests", SCRIPT);
+    for (method, report) in [
+        ("counting", "repeated changes"),
+        ("guarded", "without reaching"),
+    ] {
+        shop.fail(method);
+        shop.fix_and_retry();
+        let notes = shop.notes(&format!("Till/{method}"));
+        assert!(notes.contains(report), "{notes}");
+    }
+}

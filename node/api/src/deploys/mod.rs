@@ -1,0 +1,5 @@
+//! Types for deploys, and for the releases and versions that they record.
+
+pub(crate) mod programs;
+pub(crate) mod releases;
+pub(crate) mod versions;

@@ -1,0 +1,222 @@
+//! Finds the decisions that a source lacks for its actors, or for its workflows that call `upgrade()`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::future::try_join_all;
+use vm::migration::{Blocker, source_remedy, upgrade_remedy};
+use vm::{Program, Semantics};
+
+use super::{Moves, calls_upgrade};
+use crate::deployment::Deployment;
+use crate::deployment::migrate::{Follower, Migration, MigrationOptions};
+use crate::gateway::queries::SetAsideNames;
+use crate::gateway::{GatewayError, MigrationPath};
+
+/// Finds the keyed steps that may have been renamed, which would forget their results.
+fn renamed_steps(old: &Program, new: &Program) -> Vec<String> {
+    let (before, after) = (compiler::keyed_steps(old), compiler::keyed_steps(new));
+    let gone: Vec<&String> = before
+        .keys()
+        .filter(|name| !after.contains_key(*name))
+        .collect();
+    let added = after
+        .iter()
+        .filter(|(name, is_new)| !**is_new && !before.contains_key(*name));
+    let describe = |name: &String| {
+        let former = gone.first()?;
+        Some(format!(
+            "the keyed step \"{name}\" is new, and \"{former}\" is gone; if it was renamed, give it `formerly: \"{former}\"`, \
+             and otherwise `formerly: null`"
+        ))
+    };
+    added.filter_map(|(name, _)| describe(name)).collect()
+}
+
+/// Finds the calls of `upgrade()` at which a run could not move.
+fn blocked_upgrades(path: &MigrationPath, new: &Program, worker: &str) -> Vec<String> {
+    let MigrationPath { old, plan, .. } = path;
+    let places = compiler::upgrade_calls(old);
+    let mut problems = Vec::new();
+    for (at, blocker) in plan.unmatched_waits(old, new) {
+        if places.contains(&at) {
+            let remedy = upgrade_remedy(&blocker);
+            problems.push(format!(
+                "{worker} cannot upgrade at {at}: {blocker}; {remedy}"
+            ));
+        }
+    }
+    if old.worker(worker).is_some_and(|it| it.class().is_some()) {
+        for (_, to) in plan.waits(old, new) {
+            if let Err(blocker @ (Blocker::Lost(_) | Blocker::Field(_))) = to {
+                let remedy = source_remedy(&blocker);
+                problems.push(format!("{worker} cannot upgrade: {blocker}; {remedy}"));
+            }
+        }
+    }
+    problems
+}
+
+fn blocked_actors(migration: &Migration) -> Vec<String> {
+    let problems = migration.waits.iter().filter_map(|group| {
+        let blocker = group.preview.to.as_ref().err()?;
+        Some(format!(
+            "{} ({}, such as {}): {blocker}; {}",
+            migration.shown_name(),
+            group.preview.instances,
+            group.preview.examples.join(", "),
+            source_remedy(blocker)
+        ))
+    });
+    problems.collect()
+}
+
+fn mentions(program: &Program, name: &str) -> bool {
+    let is_separator = |it: char| !it.is_alphanumeric() && it != '_' && it != '$';
+    program
+        .sources()
+        .iter()
+        .any(|source| source.is_own() && source.text.split(is_separator).any(|word| word == name))
+}
+
+impl Deployment {
+    /// Warns of the values that may return in a loop. It moves after the deploy, so no preview shows those.
+    pub(crate) async fn returning_variables(
+        &self,
+        moves: &Moves,
+    ) -> Result<Vec<String>, GatewayError> {
+        let mut warnings = Vec::new();
+        if !self.gateway.supports(Semantics::routes_actors) {
+            return Ok(warnings);
+        }
+        for each in &moves.0 {
+            let Follower { name, program, .. } = &each.follower;
+            if !each.is_loop || !self.gateway.lineage(name, program).await?.has_return() {
+                continue;
+            }
+            let shards = self.gateway.shards().into_iter();
+            let reads = shards.map(|shard| self.gateway.read(shard, SetAsideNames(name.clone())));
+            let variables: BTreeSet<String> =
+                try_join_all(reads).await?.into_iter().flatten().collect();
+            let present = each.follower.present_name();
+            for variable in variables.iter().filter(|it| mentions(program, it)) {
+                warnings.push(format!(
+                    "runs of {} have a value of `{variable}` that a rollback has set aside; if this code declares it, \
+                     that value replaces the initial one at their next `upgrade()`",
+                    present.as_deref().unwrap_or(name.name())
+                ));
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// Warns of the constants of loops that keep their values, although their definitions change.
+    pub(crate) async fn outdated_constants(
+        &self,
+        moves: &Moves,
+    ) -> Result<BTreeSet<String>, GatewayError> {
+        let mut warnings = BTreeSet::new();
+        for each in &moves.0 {
+            if !each.is_loop {
+                continue;
+            }
+            let follower = &each.follower;
+            let (_, olds) = self.older_programs(follower).await?;
+            for (_, old) in olds {
+                if !calls_upgrade(&old) {
+                    continue;
+                }
+                let path = self
+                    .plan_path(follower, &old, &MigrationOptions::default())
+                    .await?;
+                let new = Arc::clone(&follower.program);
+                let inspect =
+                    move |path: &MigrationPath| path.plan.outdated_constants(&path.old, &new);
+                let constants = self
+                    .gateway
+                    .inspect_plan("constants", path, inspect)
+                    .await?;
+                let present = follower.present_name();
+                for constant in constants {
+                    warnings.insert(format!(
+                        "runs of {} keep their value of `{constant}` at `upgrade()`, although the code that computes it has \
+                         changed; to give them the new value, declare it after `upgrade()`",
+                        present.as_deref().unwrap_or(follower.name.name())
+                    ));
+                }
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// Checks that the actors and the upgrading workflows can move. Returns the preview of the actors, which covers all
+    /// of them only for a dry run, and the missing decisions. A program that returns cannot be edited, so it needs none.
+    ///
+    /// # Errors
+    /// If a shard has no leader in time.
+    pub async fn check_moves(
+        &self,
+        moves: &Moves,
+        is_dry_run: bool,
+    ) -> Result<(Vec<Migration>, Vec<String>), GatewayError> {
+        let mut problems = BTreeSet::new();
+        let mut previews = Vec::new();
+        for each in &moves.0 {
+            let follower = &each.follower;
+            if !follower.is_back && (each.is_loop || follower.is_actor()) {
+                problems.extend(self.check_code(follower, each.is_loop).await?);
+            }
+            if follower.is_actor()
+                && let Some(preview) = Box::pin(self.preview_actor(each, !is_dry_run)).await?
+            {
+                if !follower.is_back {
+                    problems.extend(blocked_actors(&preview));
+                }
+                previews.push(preview);
+            }
+        }
+        Ok((previews, Vec::from_iter(problems)))
+    }
+
+    /// Compares a program with those that a worker's running instances have, and with the deployed one.
+    async fn check_code(
+        &self,
+        follower: &Follower,
+        is_loop: bool,
+    ) -> Result<Vec<String>, GatewayError> {
+        let Follower { name, program, .. } = follower;
+        let mut problems = Vec::new();
+        let (_, olds) = self.older_programs(follower).await?;
+        // Keyed results outlive their instances.
+        if let Some(deployed) = self.gateway.serving(name).await?
+            && olds.iter().all(|(id, _)| *id != deployed)
+            && let Some(old) = self.predecessor(follower, deployed).await?
+            && old.edition().has_workflows()
+            && self
+                .contents_of(name.namespace(), name.name())
+                .await?
+                .has_data
+            && (!is_loop || calls_upgrade(&old))
+        {
+            problems.extend(renamed_steps(&old, program));
+        }
+        for (_, old) in olds {
+            if is_loop && !calls_upgrade(&old) {
+                continue;
+            }
+            let path = self
+                .plan_path(follower, &old, &MigrationOptions::default())
+                .await?;
+            if old.edition().has_workflows() && !path.is_back {
+                problems.extend(renamed_steps(&old, program));
+            }
+            if is_loop {
+                let new = Arc::clone(program);
+                let worker = name.name().to_owned();
+                let inspect = move |path: &MigrationPath| blocked_upgrades(path, &new, &worker);
+                problems.extend(self.gateway.inspect_plan("upgrades", path, inspect).await?);
+            }
+        }
+        Ok(problems)
+    }
+}

@@ -1,0 +1,67 @@
+//! Checks a change against the running instances and their callers.
+
+use cluster::{Rejection, codes};
+
+use super::Deploy;
+use crate::deployment::{Deployment, Moves, Scripts};
+use crate::gateway::GatewayError;
+
+fn refusal(problems: &[String]) -> GatewayError {
+    let lines = problems.join("\n  ");
+    let message = format!("nothing was deployed, because the source lacks a decision:\n  {lines}");
+    GatewayError::Refused(Rejection::new(codes::UNDECIDED, message))
+}
+
+impl Deployment {
+    /// Adds warnings and the preview to a change, or refuses it with all missing decisions. A rollback has no `scripts`,
+    /// and is never refused.
+    pub(super) async fn check_change(
+        &self,
+        deploy: &mut Deploy,
+        moves: &Moves,
+        scripts: Option<&Scripts>,
+    ) -> Result<(), GatewayError> {
+        let options = deploy.options()?;
+        let namespace = &deploy.namespace;
+        let programs = &deploy.programs;
+        let requires_decisions = scripts.is_some_and(|it| it.requires_decisions);
+        let mut problems = Vec::new();
+        if let Some(scripts) = scripts {
+            let renames = self.check_renames(namespace, scripts, programs, &deploy.obsolete);
+            let (conflicts, warnings) = Box::pin(renames).await?;
+            problems.extend(conflicts);
+            deploy.warnings.extend(warnings);
+        }
+        // A name that would hide the data of another worker also stops `troupe dev` and `--restart`.
+        let is_strict = requires_decisions || !problems.is_empty();
+        if !options.restart {
+            let (previews, undecided) =
+                Box::pin(self.check_moves(moves, deploy.is_dry_run())).await?;
+            deploy.migrations = previews;
+            problems.extend(undecided);
+            let outdated = Box::pin(self.outdated_constants(moves)).await?;
+            deploy.warnings.extend(outdated);
+            let returning = Box::pin(self.returning_variables(moves)).await?;
+            deploy.warnings.extend(returning);
+        }
+        // `troupe dev` migrates, but reports what a plain deploy would ask.
+        let migrates = deploy.migrates() && (requires_decisions || options.restart);
+        let callers = self.check_callers(namespace, programs, &deploy.removed, migrates);
+        let callers = Box::pin(callers).await?;
+        problems.extend(callers.problems);
+        deploy.warnings.extend(callers.warnings);
+        if !problems.is_empty() {
+            if is_strict {
+                return Err(refusal(&problems));
+            }
+            let lines = problems.join("\n  ");
+            let warning = format!("`troupe deploy` would refuse this change:\n  {lines}");
+            deploy.warnings.push(warning);
+        }
+        if deploy.is_dry_run() && (scripts.is_none() || deploy.migrates() || options.restart) {
+            let preview = self.preview_moves(moves, deploy.reach(&options));
+            deploy.migrations = Box::pin(preview).await?;
+        }
+        Ok(())
+    }
+}

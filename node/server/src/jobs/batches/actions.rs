@@ -1,0 +1,153 @@
+//! Applies the action of a batch to one instance, and finds out whether it has had an effect.
+
+use std::sync::Arc;
+
+use api::BatchAction;
+use cluster::codes;
+use cluster::outcome::Rejection;
+use cluster::record::DisplayStatus;
+use cluster::system::Job;
+use transport::Address;
+
+use super::Request;
+use crate::gateway::{Consistency, Delivery, GatewayError, KillCall, ResumePlans};
+use crate::inspection::Inspection;
+use crate::jobs::Jobs;
+use crate::jobs::selection::Selected;
+
+/// The result of an action that has not failed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    Changed,
+    Skipped,
+}
+
+impl Jobs {
+    pub(super) async fn act(
+        &self,
+        job: &Job,
+        request: &Request,
+        plans: &ResumePlans,
+        selected: &Selected,
+    ) -> Result<Effect, GatewayError> {
+        let instance = selected.instance();
+        let target = Address::parse(job.definition.namespace.clone(), instance)?;
+        let digest = blake3::hash(instance.as_bytes()).to_hex();
+        let delivery = Delivery {
+            idempotency_key: Some(format!("batch-{}-{digest}", job.definition.id)),
+            ..Delivery::default()
+        };
+        if let Selected::Suspended(_, suspension) = selected
+            && let Some(decision) = &request.decision
+        {
+            return self
+                .gateway
+                .decide_at(&target, *suspension, decision, plans, &delivery)
+                .await
+                .map(|()| Effect::Changed);
+        }
+        let has_changed = match request.action {
+            BatchAction::Pause => {
+                let before = self
+                    .gateway
+                    .latest_run(&target, Consistency::Linearisable)
+                    .await?;
+                self.gateway.pause(&target, true, &delivery).await?;
+                before.is_none_or(|view| !view.is_paused)
+            }
+            BatchAction::Resume => self.resume_run(&target, plans, &delivery).await?,
+            BatchAction::Dismiss => {
+                let problem = request.filter.as_ref().and_then(|it| it.problem.clone());
+                match self.gateway.dismiss(&target, problem, &delivery).await {
+                    Err(GatewayError::Refused(refusal)) if refusal.code == "E-not-found" => false,
+                    result => result.map(|()| true)?,
+                }
+            }
+            BatchAction::Retry => {
+                let inspection = Inspection::new(Arc::clone(&self.gateway));
+                inspection.end_backoffs(&target).await?
+            }
+            BatchAction::Restart => {
+                self.gateway.restart(&target, &delivery).await?;
+                true
+            }
+            BatchAction::Cancel | BatchAction::Kill => {
+                let undo = request.action == BatchAction::Cancel;
+                let call = KillCall {
+                    target,
+                    undo,
+                    delivery,
+                };
+                self.end_run(&call).await?
+            }
+        };
+        Ok(if has_changed {
+            Effect::Changed
+        } else {
+            Effect::Skipped
+        })
+    }
+
+    /// Applies the action if the run waits for its worker's `limit`.
+    pub(super) async fn act_if_queued(
+        &self,
+        job: &Job,
+        request: &Request,
+        selected: &Selected,
+    ) -> Result<Effect, GatewayError> {
+        let target = Address::parse(job.definition.namespace.clone(), selected.instance())?;
+        let inspection = Inspection::new(Arc::clone(&self.gateway));
+        if !inspection.starts_with_free_slot(&target).await? {
+            return Ok(Effect::Skipped);
+        }
+        self.act(job, request, &ResumePlans::default(), selected)
+            .await
+    }
+
+    /// Returns whether there was anything to cancel or kill.
+    async fn end_run(&self, call: &KillCall) -> Result<bool, GatewayError> {
+        let inspection = Inspection::new(Arc::clone(&self.gateway));
+        let is_idle = call.undo && matches!(inspection.is_idle_actor(&call.target).await, Ok(true));
+        match self.gateway.kill(call).await {
+            Err(GatewayError::Refused(refusal)) if refusal.code == codes::ENDED => Ok(false),
+            result => result.map(|_| !is_idle),
+        }
+    }
+
+    /// Returns whether the run was paused or suspended.
+    async fn resume_run(
+        &self,
+        target: &Address,
+        plans: &ResumePlans,
+        delivery: &Delivery,
+    ) -> Result<bool, GatewayError> {
+        let before = self
+            .gateway
+            .latest_run(target, Consistency::Linearisable)
+            .await?;
+        self.gateway
+            .resume(target, (Some(plans), None), delivery)
+            .await?;
+        self.require_unsuspended(target).await?;
+        Ok(before.is_some_and(|view| {
+            view.is_paused || view.display_status() == DisplayStatus::Suspended
+        }))
+    }
+
+    /// Fails if a resumed run has hit a bug again.
+    async fn require_unsuspended(&self, target: &Address) -> Result<(), GatewayError> {
+        let view = self
+            .gateway
+            .latest_run(target, Consistency::Linearisable)
+            .await?;
+        let view = view.filter(|view| view.display_status() == DisplayStatus::Suspended);
+        let Some(error) = view.and_then(|view| view.error) else {
+            return Ok(());
+        };
+        let message = format!("suspended again: [{}] {:.200}", error.code, error.message);
+        Err(GatewayError::Refused(Rejection::new(
+            codes::NOT_RESUMED,
+            message,
+        )))
+    }
+}

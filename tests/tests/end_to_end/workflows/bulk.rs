@@ -1,0 +1,113 @@
+//! Bulk changes refuse empty filters, start no queued run, and count only their effects.
+
+use serde_json::json;
+
+use super::*;
+
+const SOURCE: &str = r#"import { actor, remote, sleep, start, step, workflow } from 'troupe';
+export const Count = actor(class { total = 0; add(count) { return this.total += count; } });
+export const Mail = workflow(async () => {
+  await remote(Count, 1).add(1);
+  await sleep('1h');
+}, { limit: { runs: 2 } });
+export const Campaign = workflow(async first => {
+  for (let key = first; key < first + 70; key++) await start(Mail, key);
+});
+async function slowOnce(name) {
+  let tries = 0;
+  const options = { timeout: 50, rerun: true, retry: { backoff: '1h', most: '1h' } };
+  return await step(name, async () => ++tries > 1 ? tries : await sleep('1h'), options);
+}
+export const Slow = workflow(() => slowOnce('slow'));
+export const Loud = workflow(async () => { throw new Error('\x1b[31m50%\rdone'); });"#;
+
+#[test]
+fn an_empty_filter_changes_nothing() {
+    let shop = Shop::with_options(SOURCE, &Options::default());
+    assert_eq!(shop.call("Count/1 add 5"), 5);
+    let node = shop.0.any().http();
+    for filter in [
+        json!({}),
+        json!({ "key_prefix": null }),
+        json!({ "worker": "Count", "key_prefix": "" }),
+        json!({ "where": "tenant=" }),
+        json!({ "code": " " }),
+        json!({ "problem": "" }),
+    ] {
+        node.post(
+            "/v1/batches",
+            &json!({ "action": "kill", "filter": filter }),
+        )
+        .expect(400);
+    }
+    for filter in [json!({}), json!({ "to": "" }), json!({ "to": "Count/" })] {
+        node.post("/v1/dead-letters/discard", &filter).expect(400);
+        node.post("/v1/dead-letters/retry", &filter).expect(400);
+    }
+    for command in ["batch kill --key-prefix=", "dead-letters discard --code="] {
+        shop.troupe(command).expect_code(1).reports(&["is empty"]);
+    }
+    assert_eq!(shop.call("Count/1 add 0"), 5);
+}
+
+#[test]
+fn a_batch_starts_no_queued_run_that_it_ends() {
+    let shop = Shop::with_options(SOURCE, &Options::default());
+    for (action, first, sent) in [("cancel", 100, 2), ("kill", 200, 4)] {
+        shop.troupe(&format!(
+            "start Campaign --key {first} --input {first} --wait outcome"
+        ))
+        .expect_code(0);
+        let batch = format!("batch {action} --worker Mail --status waiting");
+        until("the queue", TIMEOUT, || {
+            let preview = shop.troupe(&format!("{batch} --dry-run -o json")).json();
+            (preview["selected"] == 70 && shop.call("Count/1 add 0") == sent).then_some(())
+        });
+        shop.troupe(&batch)
+            .expect_code(0)
+            .prints(&["70 succeeded, 0 failed"]);
+        assert_eq!(shop.call("Count/1 add 0"), sent);
+    }
+}
+
+#[test]
+fn a_batch_counts_only_its_effects() {
+    let shop = Shop::with_options(SOURCE, &Options::default());
+    assert_eq!(shop.call("Count/1 add 0"), 0);
+    shop.troupe("start Slow --key 1").expect_code(0);
+    until("the backoff", TIMEOUT, || {
+        (shop.troupe("problems -o json").json()["problems"][0]["status"] == "retrying")
+            .then_some(())
+    });
+    shop.troupe("start Loud --key 1").expect_code(0);
+    shop.await_status("Loud/1", "suspended");
+    for (command, counts) in [
+        ("pause Count/1", [1, 0, 0]),
+        ("pause Count/1", [0, 1, 0]),
+        ("resume Count/1 Slow/1", [1, 1, 0]),
+        ("dismiss Count/1 Loud/1", [0, 2, 0]),
+        ("retry Slow/1 Count/1 Loud/1", [1, 1, 1]),
+        ("kill Loud/1", [1, 0, 0]),
+        ("kill Loud/1", [0, 1, 0]),
+        ("cancel Loud/1 Loud/2", [0, 1, 1]),
+    ] {
+        let batch = shop.troupe(&format!("batch {command} -o json")).json();
+        let found = ["succeeded", "skipped", "failed"].map(|name| batch[name].as_u64().unwrap());
+        assert_eq!(found, counts, "{command}");
+    }
+    shop.await_status("Slow/1", "completed");
+}
+
+#[test]
+fn text_is_escaped_for_people_and_exact_for_programs() {
+    let shop = Shop::with_options(SOURCE, &Options::default());
+    shop.troupe("start Loud --key a|b").expect_code(0);
+    shop.await_status("Loud/a|b", "suspended");
+    let escaped = r"\u001b[31m50%\rdone";
+    shop.troupe("get Loud/a|b")
+        .prints(&[escaped, "troupe resume 'Loud/a|b'"]);
+    shop.troupe("problems").prints(&[escaped]);
+    shop.troupe("resume Loud/a|b").reports(&[escaped]);
+    let view = shop.troupe("get Loud/a|b -o json").json();
+    assert_eq!(view["error"]["message"], "Error: \x1b[31m50%\rdone");
+}

@@ -1,0 +1,107 @@
+//! Rolls back actors and loops whose state a release has changed.
+
+use serde_json::json;
+use tests::wait::{TIMEOUT, until};
+
+use super::Shop;
+
+const ACCOUNT: &str = "import { actor, step } from 'troupe';
+export const Account = actor(class {
+  euros = 0;
+  add(amount) { return this.euros += amount; }
+  bill(month) { return step('pay', () => crypto.randomUUID(), { key: month }); }
+}, {});";
+
+fn account(field: &str, options: &str) -> String {
+    let renamed = ACCOUNT.replace("euros", field);
+    renamed.replace("{});", &format!("{{ {options} }});"))
+}
+
+#[test]
+fn a_revert_of_several_releases_keeps_fields_and_keyed_steps() {
+    let mut shop = Shop::with(ACCOUNT);
+    shop.deploy(&account("sum", "formerly: { sum: 'euros' }"))
+        .expect_code(0);
+    let latest = account("total", "formerly: { total: 'sum' }")
+        .replace("= 0;", "= 0; visits = 0; visit() { return ++this.visits; }")
+        .replace("'pay'", "'charge'")
+        .replace("key: month", "key: month, formerly: 'pay'");
+    shop.deploy(&latest).expect_code(0);
+    shop.call("Account/1 add 5");
+    shop.call("Account/1 visit");
+    let receipt = shop.call("Account/1 bill 1");
+
+    let reverted = shop.deploy(ACCOUNT).expect_code(0);
+    assert!(reverted.stdout.contains("`visits` is set aside"));
+    assert_eq!(shop.call("Account/1 add 1"), 6);
+    assert_eq!(shop.call("Account/1 bill 1"), receipt);
+    shop.0.nodes[0].kill();
+    shop.0.nodes[0].restart();
+
+    let fixed = latest.replace("'sum'", "'euros'");
+    let again = shop.deploy(&fixed).expect_code(0);
+    assert!(again.stdout.contains("`visits` returns"));
+    assert_eq!(shop.call("Account/1 visit"), 2);
+    assert_eq!(shop.call("Account/1 add 0"), 6);
+    shop.troupe("replay Account/1").expect_code(0);
+}
+
+#[test]
+fn without_revert_only_idle_actors_return_until_a_deploy_converts_the_others() {
+    let shop = Shop::with(ACCOUNT);
+    shop.call("Account/idle add 5");
+    shop.call("Account/used add 5");
+    let cents = account(
+        "cents",
+        "version: 2, migrate: old => ({ cents: old.euros * 100 })",
+    );
+    shop.deploy(&cents).expect_code(0);
+    shop.deploy(&cents.replace("amount", "more")).expect_code(0);
+    shop.call("Account/used add 100");
+    shop.deploy(ACCOUNT).expect_code(1);
+    assert_eq!(shop.call("Account/idle add 0"), 5);
+
+    let careless = "version: 3, migrate: old => ({ euros: old.cents / 100 })";
+    shop.deploy(&account("euros", careless))
+        .expect_code(1)
+        .reports(&["handle `from === 1`"]);
+    let options =
+        "version: 3, migrate: (old, from) => from === 2 ? { euros: old.cents / 100 } : old";
+    shop.deploy(&account("euros", options)).expect_code(0);
+    assert_eq!(shop.call("Account/used add 0"), 6);
+}
+
+#[test]
+fn a_loop_reverts_its_state_and_sets_its_variables_aside() {
+    let first = "import { sleep, state, upgrade, workflow } from 'troupe';
+export const Plan = workflow(async () => {
+  const due = state({ euros: 5 });
+  for (;;) {
+    await upgrade();
+    await sleep(100);
+  }
+}, { query: { due: due => due } });";
+    let second = first
+        .replace(
+            "{ euros: 5 });",
+            "{ cents: 0 }, { version: 2, migrate: old => ({ cents: old.euros * 100 }),
+    revert: { 1: now => ({ euros: now.cents / 100 }) } });
+  let fees = 0;",
+        )
+        .replace(
+            "await upgrade();",
+            "await upgrade();\n    if (!due.fees) { due.cents += 100; due.fees = ++fees; }",
+        );
+    let shop = Shop::with(first);
+    shop.troupe("start Plan --key 1").expect_code(0);
+    for (source, expected) in [
+        (second.as_str(), json!({ "cents": 600, "fees": 1 })),
+        (first, json!({ "euros": 6 })),
+        (second.as_str(), json!({ "cents": 700, "fees": 2 })),
+    ] {
+        shop.deploy(source).expect_code(0);
+        until("the loop has moved", TIMEOUT, || {
+            (shop.troupe("get Plan/1 --query due").json() == expected).then_some(())
+        });
+    }
+}

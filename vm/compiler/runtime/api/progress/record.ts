@@ -1,0 +1,133 @@
+// Records what a method without a caller has done. If it fails, the scheduler puts the record into its dead letter, so that a retry
+// repeats no effect. `docs/decisions/0131-failed-methods.md` explains the design.
+
+import { canRecall } from "troupe:retries";
+import type { Frame, Task } from "../records.ts";
+import type { Progress } from "../rules.ts";
+import { countUse, scheduler } from "../tasks.ts";
+import type { Retry } from "./retries.ts";
+
+const isDeploying = native("isDeploying");
+/** Beyond this size, entries keep no data. Beyond twice this size, there are no further entries. */
+const BYTES_MAX = 512 << 10;
+const DATA_BYTES_MAX = 128 << 10;
+const BYTES_PER_ENTRY = 128;
+const CAUSES_MAX = 16;
+/** The property of an error that lists the entries which have failed with it. */
+const FAILED = Symbol("failed");
+
+/** A step, a write outside steps, or a UUID. */
+export interface Entry {
+  label: string;
+  state: "open" | "completed" | "failed" | "undone";
+  /** Whether it may have had an effect that still holds. */
+  hasEffect: boolean;
+  /** The positions of its start and its end among those of all entries. */
+  start: number;
+  end: number;
+  /** The time of its first start. */
+  since: number;
+  /** The number of times that its keys were renewed. */
+  generation?: number;
+  /** The contents of a write outside steps, or their digest. */
+  contents?: string;
+  /** Its result, or what a step needs to continue. */
+  data?: Progress & { result?: [unknown] };
+  bytes: number;
+  /** Whether the method has failed with its error. */
+  isCause?: boolean;
+  /** Whether it is a step inside another. */
+  isInner?: boolean;
+  hasChangedFields?: boolean;
+}
+
+/** Plain data, which a dead letter can hold. */
+interface MethodRecord {
+  entries: Map<string, Entry>;
+  positions: number;
+  bytes: number;
+  /** When the first work began for which there was no room. */
+  fullSince?: number;
+  /** Whether a step has called a worker, which unlike a service does not recognise a repetition. */
+  hasWorkerCalls?: boolean;
+  /** Whether the method has fetched an access token. */
+  hasTokens?: boolean;
+}
+
+/** `vm/src/tasks/turn/methods/progress.rs` reads `record`. */
+export interface MethodProgress {
+  record: MethodRecord;
+  /** Set if the message was a dead letter. */
+  retry?: Retry;
+  counts?: Map<string, number>;
+  hasFailed?: boolean;
+}
+
+/** Returns whether the running code belongs to a method without a caller. */
+export function mayBecomeDeadLetter(): boolean {
+  return canRecall && !isDeploying() && scheduler("earlierProgress") !== undefined;
+}
+
+/** Returns `null` for work that cannot become a dead letter. */
+export function progressOf(frame: Frame): MethodProgress | null {
+  if (frame.progress !== undefined) return frame.progress;
+  const earlier = canRecall ? (scheduler("earlierProgress") as MethodRecord | null | undefined) : undefined;
+  return (frame.progress = earlier === undefined ? null : { record: earlier ?? { entries: new Map(), positions: 0, bytes: 0 } });
+}
+
+/** Returns the id of the next request or value of a kind outside steps. */
+export function nextId(progress: MethodProgress, { names }: Task, kind: string): string {
+  const place = `${names.id}\0\0${kind}`;
+  // A loop must not add counts for ever.
+  if (progress.record.fullSince !== undefined && !progress.record.entries.has(`${place}\0${0}`)) return place;
+  return `${place}\0${countUse(progress, place)}`;
+}
+
+/** Returns `undefined` if the record is full. */
+export function beginEntry({ record, hasFailed }: MethodProgress, id: string, label: string): Entry | undefined {
+  if (hasFailed) scheduler("report", "ambiguous", label, "it began after its method had failed, so a retry of the dead letter repeats it");
+  const earlier = record.entries.get(id);
+  if (!earlier && (record.fullSince !== undefined || record.bytes > 2 * BYTES_MAX)) {
+    record.fullSince ??= Date.now();
+    return undefined;
+  }
+  const since = earlier?.hasEffect ? earlier.since : Date.now();
+  const entry: Entry = { label, state: "open", hasEffect: true, start: ++record.positions, end: Infinity, since, bytes: 0 };
+  record.bytes += earlier ? -earlier.bytes : BYTES_PER_ENTRY + id.length + label.length;
+  record.entries.set(id, entry);
+  return entry;
+}
+
+export function endEntry({ record }: MethodProgress, entry: Entry, state: Entry["state"], hasEffect: boolean): void {
+  record.bytes -= entry.bytes;
+  Object.assign(entry, { state, hasEffect, end: ++record.positions, data: undefined, bytes: 0 });
+}
+
+/** Gives an entry a copy of its data. Returns false if that is too large, or is not plain data. */
+export function keepData({ record }: MethodProgress, entry: Entry, data: Entry["data"]): boolean {
+  const bytes = record.bytes > BYTES_MAX ? Infinity : scheduler("sizeOf", data);
+  if (bytes > DATA_BYTES_MAX) return false;
+  entry.data = scheduler("copy", data)![0];
+  entry.bytes = bytes;
+  record.bytes += bytes;
+  return true;
+}
+
+type Failure = { [FAILED]?: string[]; cause?: unknown } | undefined;
+
+export function noteError(error: unknown, id: string): void {
+  if (Object.isExtensible(error)) Object.defineProperty(error, FAILED, { value: [...((error as Failure)![FAILED] ?? []), id].slice(-CAUSES_MAX), configurable: true });
+}
+
+/** Marks the entries with whose error the method fails. A retry is meant to repeat those, whatever followed them. */
+export function noteFailure(progress: MethodProgress, error: unknown): void {
+  progress.hasFailed = true;
+  let current = error as Failure;
+  for (let depth = 0; current && depth < CAUSES_MAX; depth++) {
+    for (const id of current[FAILED] ?? []) {
+      const entry = progress.record.entries.get(id);
+      if (entry) entry.isCause = true;
+    }
+    current = current.cause as Failure;
+  }
+}

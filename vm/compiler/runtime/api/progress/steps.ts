@@ -1,0 +1,110 @@
+// Records the steps of a method without a caller, and gives them their earlier results when its dead letter is retried.
+
+import { copyOf } from "../contents.ts";
+import { endUse } from "../names.ts";
+import { labelOf } from "../operator.ts";
+import { KEY_LIFETIME, option } from "../options.ts";
+import type { Step } from "../records.ts";
+import { mayHaveActed, rulesOf } from "../rules.ts";
+import { scheduler, sleepUntil } from "../tasks.ts";
+import { differ, fieldSummary } from "./fields.ts";
+import { beginEntry, endEntry, keepData, noteError } from "./record.ts";
+import type { Entry, MethodProgress } from "./record.ts";
+import { PASSED_OVER, askToRepeat, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
+
+/** A loop may give a position to another item in a retry, so its steps are never skipped without comparing their requests. */
+function isInLoop({ name, options, caller: { names, step } }: Step): boolean {
+  return options.repeat === true || names.batch !== undefined || (names.counts?.get(name) ?? 0) > 1 || (step !== undefined && isInLoop(step));
+}
+
+export function beginStep(progress: MethodProgress, step: Step): void {
+  const entry = beginEntry(progress, step.id, labelOf(step));
+  if (!entry) return;
+  entry.generation = step.generation;
+  if (step.caller.step) entry.isInner = true;
+  step.fields = fieldSummary();
+}
+
+/**
+ * Keeps the requests of a step, with which its function can run again, or else its result. Running again shows whether it still
+ * means the same writes, and repeats its assignments: those to variables must be repeated, but those to fields must not.
+ */
+function keepOutcome(progress: MethodProgress, entry: Entry, step: Step): void {
+  // Inner steps must be called again, so that a saga gets their undos.
+  const hasInnerUndos = step.caller.saga !== undefined && (step.log ?? step.journal)!.steps !== undefined;
+  const canSkip = entry.state === "completed" && !isInLoop(step) && !hasInnerUndos;
+  const keepResult = (): boolean => canSkip && keepData(progress, entry, { result: [step.value] });
+  const hasChangedFields = canSkip && differ(step.fields!, fieldSummary());
+  if (hasChangedFields && (entry.hasEffect || !step.hasToken) && keepResult()) {
+    entry.hasChangedFields = true;
+  } else if (entry.hasEffect) {
+    if (!keepData(progress, entry, rulesOf(step).progressOf(step, true))) keepResult();
+  } else if (step.value !== undefined && !step.hasToken) {
+    keepResult();
+  }
+}
+
+/** Records that a step has ended or was undone. A keyed step has a record of its own, and counts only as a write. */
+export function recordStep(progress: MethodProgress, step: Step): void {
+  const entry = progress.record.entries.get(step.id);
+  const log = step.log ?? step.journal;
+  // An undo that has begun or failed changes nothing.
+  if (!entry || step.state === "running" || (step.state === "completed" && !log)) return;
+  entry.generation = step.generation;
+  if (step.state === "new") return endEntry(progress, entry, "undone", false);
+  const isCompleted = step.state === "completed" && !step.hasNoEffect;
+  const isLogin = step.hasToken === true && log?.requests.length === 1;
+  endEntry(progress, entry, isCompleted ? "completed" : "failed", !isLogin && mayHaveActed(step));
+  if (step.state === "refused") noteError(step.value, step.id);
+  if (log && step.options.key === undefined) keepOutcome(progress, entry, step);
+}
+
+/** Without its requests, a step that may have acted can run again only while its receivers recognise the repetition. */
+function mayRepeatBlindly({ record }: MethodProgress, step: Step, since: number): boolean {
+  const hasKeys = !record.hasWorkerCalls && option(step, "idempotent") !== false;
+  return hasKeys && Date.now() < since + (option(step, "keyLifetime") ?? KEY_LIFETIME);
+}
+
+function complete(step: Step, [value]: [unknown]): void {
+  step.state = "completed";
+  step.value = value;
+}
+
+function restoreEntry(progress: MethodProgress, step: Step, entry: Entry): void {
+  const { result, ...log } = copyOf(entry.data ?? {});
+  if (result) return entry.hasEffect || entry.hasChangedFields || precedesWrite(progress.retry!, entry) ? complete(step, result) : undefined;
+  Object.assign(step, log);
+  // The method fetches its tokens again, so the credentials of its requests change.
+  const journal = progress.record.hasTokens ? step.storedJournal : undefined;
+  for (const { identity } of journal?.requests ?? []) (journal!.rejected ??= new Map()).set(identity!.credentials, "");
+  if (!entry.data && entry.hasEffect && !mayRepeatBlindly(progress, step, entry.since)) step.doubtSince = entry.since;
+}
+
+function restoreUnknown(progress: MethodProgress, step: Step): void {
+  const since = progress.retry!.unrecordedSince;
+  const isUnsafe = since !== undefined && !mayRepeatBlindly(progress, step, since);
+  step.doubtSince ??= isUnsafe ? since : replacedBy(progress.retry!, labelOf(step))?.since;
+}
+
+/** Gives a new step what the earlier executions of its method know about it. */
+export async function restoreStep(progress: MethodProgress, step: Step): Promise<void> {
+  const retry = progress.retry!;
+  const entry = reach(progress, step.id);
+  // The method needed a turn for each step, so it cannot pass many within the budget of one.
+  await sleepUntil(Date.now());
+  step.generation = entry?.generation ?? step.generation;
+  if (step.options.rerun) return;
+  if (retry.leftOut?.has(entry!) && step.options.repeat) {
+    scheduler("report", "ambiguous", labelOf(step), "the retry of a dead letter has reached it in another order, and matched it by position; give it a `key`");
+  }
+  if (!entry) return restoreUnknown(progress, step);
+  if (mayBeReversed(retry, entry) && (await isReversed(retry, step, entry))) return void step.generation++;
+  const given = isPassedOver(retry, entry) && (await askToRepeat(step, "E0364", PASSED_OVER));
+  if (given) {
+    endEntry(progress, entry, "completed", true);
+    keepData(progress, entry, { result: given });
+    return complete(step, given);
+  }
+  restoreEntry(progress, step, entry);
+  if (step.state === "completed" && !entry.hasEffect) endUse(step, false);
+}
