@@ -7,7 +7,7 @@ import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { rulesOf } from "../rules.ts";
 import { countUse, scheduler } from "../tasks.ts";
 import { DRAWS_MAX, adoptDraws, drawersOf, takeDraws } from "./draws.ts";
-import { compact, identityOf } from "./identity.ts";
+import { compact, identityOf, quote } from "./identity.ts";
 import type { Draws, Journal, Replay, Request, Try } from "./records.ts";
 import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
 
@@ -32,9 +32,10 @@ export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | unde
   request.usedIn = current.number;
   if (draws) request.draws = draws;
   journal.requests.push(request);
+  journal.missedReads?.delete(identityOf(request).contents);
   if (outgoing.isRead) return request;
   journal.lastWrite = request.position;
-  if (current.missed?.length) request.isOptional = true;
+  if (current.missed?.some(it => !it.isRead)) request.isOptional = true;
   if (current.replay) adoptDraws(current);
   if (isForToken(outgoing)) request.isForToken = true;
   const doubtSince = step.caller.step ? inherited(step, it => it.doubtSince) : step.doubtSince;
@@ -114,7 +115,17 @@ function forgetWithdrawn(journal: Journal): void {
   }
 }
 
+/** A function that leaves out a read which it has missed may have dropped an item. New times or random values can change a read. */
+function noteMissedReads(journal: Journal): void {
+  for (const request of journal.requests) {
+    const isMissed = request.isRead && !request.isOptional && (request.state.is === "open" || outcomeOf(request)?.failure === "transient");
+    if (!isMissed || request.position < journal.lastWrite || request.draws) continue;
+    (journal.missedReads ??= new Map()).set(identityOf(request).contents, quote(request));
+  }
+}
+
 function beginReplay({ options }: Step, journal: Journal): Replay {
+  if (!options.rerun) noteMissedReads(journal);
   journal.requests = journal.requests.filter(it => !it.isRead || (!options.rerun && it.position < journal.lastWrite));
   journal.readBytes = 0;
   forgetWithdrawn(journal);

@@ -30,8 +30,12 @@ export interface Journal {
   renewals?: Freshness[];
   /** The write at which the runtime has ended a try without sending it, until the function makes one of its kind again. */
   withheld?: { kind: string; quote: string };
-  /** Whether a try has failed because the end of another step has cancelled its task in a shared queue. */
-  hasCancelledTask?: boolean;
+  /** The try whose task in a shared queue the end of another step has cancelled, and the keys of the requests that it had finished. */
+  cancelledTask?: { tryNumber: number; finished: Set<string> };
+  /** How often a step had given up before this execution began. See `sharing.ts`. */
+  earlierOrphanings?: number;
+  /** The reads whose answers an earlier try has missed, and that no later one has repeated: their quotes by their contents. */
+  missedReads?: Map<string, string>;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
 }
@@ -154,7 +158,7 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   listener?: Listener;
   /** The position of its answer. */
   answeredAt?: number;
-  /** Whether a later try may leave it out, because it has followed a failure, or the script or an operator has given it up. */
+  /** Whether a later try may leave it out, because it has followed a failed write, or the script or an operator has given it up. */
   isOptional?: boolean;
   /** Whether its try has ended just after it began. */
   isWithdrawn?: boolean;
@@ -182,8 +186,8 @@ export interface Listener extends PromiseWithResolvers<unknown> {
   outgoing: Outgoing;
   request?: Request;
   isDetached?: boolean;
-  /** When its write was found to be stray. */
-  strayAt?: number;
+  /** If its write may be stray, how often a step had given up before that began. */
+  earlierOrphanings?: number;
   /** Ends its backoff. */
   wake?: () => void;
 }

@@ -176,7 +176,7 @@ export async function pursue(listener: Listener, request: Request): Promise<void
         continue;
       }
       if (request.sends > 0 && request.state.is !== "open" && mayBeOrphaned(listener)) {
-        listener.strayAt = undefined;
+        listener.earlierOrphanings = undefined;
         await askBeforeSending(listener, request, `${ORPHAN_RISK} (${QUEUE_ADVICE})`);
         continue;
       }

@@ -23,13 +23,14 @@ const strays = new Map<string, Stray[]>();
 /** The journals of the running steps that have had a failed try. */
 const retrying = new Set<Journal>();
 let runningSteps = 0;
-/** The last time that a step has given up while its task may have been in a queue. */
-let orphanedAt = -Infinity;
+/** How often a step has given up while its task may have been in a queue. A time could not order the events of one turn. */
+let orphanings = 0;
 /** The writes of this turn, whose paths are complete only when all code waits. */
 let unchecked: Listener[] | undefined;
 
 export function noteStart(journal: Journal): void {
   runningSteps++;
+  journal.earlierOrphanings = orphanings;
   if (journal.tries > 0) retrying.add(journal);
 }
 
@@ -57,9 +58,8 @@ export function addStray({ kind, step }: Request): void {
 
 function checkWrites(): void {
   for (const listener of unchecked!) {
-    if (listener.isDetached || !isStray(listener)) continue;
-    listener.strayAt = Date.now();
-    addStray(listener.request!);
+    if (!listener.isDetached && isStray(listener)) addStray(listener.request!);
+    else listener.earlierOrphanings = undefined;
   }
   unchecked = undefined;
 }
@@ -69,6 +69,7 @@ export function watchWrite(listener: Listener): void {
   if (runningSteps <= (listener.current ? 1 : 0) || listener.request!.isForToken || listener.outgoing.options.isOneWay) return;
   if (!unchecked) runtime.runIn(undefined as never, quiescence).then(checkWrites, checkWrites);
   (unchecked ??= []).push(listener);
+  listener.earlierOrphanings = orphanings;
 }
 
 function mayLackWrite({ id, startedAt }: Journal, kind: string): boolean {
@@ -81,18 +82,18 @@ export function noteInterruption({ step, journal, number }: Try): void {
     journal.requests.some(({ usedIn, state }) => usedIn === number && state.is !== "answered") ||
     [...(journal.steps?.values() ?? [])].some(({ state }) => state === "running" || state === "interrupted");
   if (hasOwnWait || step.options.rerun) return;
-  orphanedAt = Date.now();
+  orphanings++;
   if ([...strays.keys()].some(kind => mayLackWrite(journal, kind))) step.doubtSince ??= Date.now();
 }
 
 /** Only code that was running at the time can continue the queue in which a step has left a task. */
 function mayBeOrphan({ current, outlived }: Listener): boolean {
-  return ((outlived ?? current)?.journal.startedAt ?? Infinity) <= orphanedAt;
+  return ((outlived ?? current)?.journal.earlierOrphanings ?? Infinity) < orphanings;
 }
 
 /** Returns whether the step that has asked for a stray write may have given up since, so that it must not be resent. */
-export function mayBeOrphaned({ strayAt = Infinity }: Listener): boolean {
-  return strayAt <= orphanedAt;
+export function mayBeOrphaned({ earlierOrphanings = Infinity }: Listener): boolean {
+  return earlierOrphanings < orphanings;
 }
 
 /** Returns whether a write must wait until all other code does, and then pass `riskOf`. */

@@ -55,6 +55,7 @@ function complete(step: Step, journal: Journal, value: unknown): void {
     hasEffect ||= isDone || request.listener !== undefined;
     if (!isDone || journal.tries > 1) checkWrite(step, journal, request);
   }
+  journal.missedReads?.forEach(read => scheduler("report", "ambiguous", labelOf(step), `${read} had no answer, and a later try has left it out`));
   if (journal.steps) abandonInner(journal);
   endUse(step, hasWrites || journal.steps !== undefined);
   step.hasNoEffect = hasWrites && !hasEffect && !mayHaveActed(step);

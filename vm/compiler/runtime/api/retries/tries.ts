@@ -99,11 +99,20 @@ async function settleLeftOut({ step, replay }: Try): Promise<void> {
   }
 }
 
+/** Notes that the end of another step has cancelled work for which a try has waited. */
+function noteCancelledTask({ journal, number, missed }: Try): void {
+  const finished = journal.requests.filter(it => it.usedIn === number && it.state.is === "answered" && !missed?.includes(it));
+  journal.cancelledTask = { tryNumber: number, finished: new Set(finished.map(it => it.key)) };
+  if (elsewhere.cutOff) addStray(elsewhere.cutOff);
+}
+
 /** Describes work that was never sent, and that the function has since forgotten. */
-function describeForgotten({ withheld, hasCancelledTask, requests, steps }: Journal): string | undefined {
+function describeForgotten({ withheld, cancelledTask, requests, steps }: Journal): string | undefined {
   // Its message may hold another write's nonce.
   if (withheld) return `${withheld.quote}, which was not sent and cannot be resent (${CHANGED_ADVICE})`;
-  return hasCancelledTask && requests.length === 0 && !steps ? `a task that the end of another step has cancelled (${QUEUE_ADVICE})` : undefined;
+  if (!cancelledTask || steps) return undefined;
+  const hasProgressed = requests.some(it => it.usedIn > cancelledTask.tryNumber && !cancelledTask.finished.has(it.key));
+  return hasProgressed ? undefined : `a task that the end of another step has cancelled (${QUEUE_ADVICE})`;
 }
 
 async function settleForgotten({ step, journal }: Try): Promise<void> {
@@ -172,10 +181,7 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   const isResumed = current.resumes !== resumes;
   if (verdict === "bug" && !isResumed) throw mark(error, verdict, frame);
   // An SDK wraps the error of `fetch`.
-  if (isCancellation(error) || isCancellation((error as Error | undefined)?.cause)) {
-    journal.hasCancelledTask = true;
-    if (elsewhere.cutOff) addStray(elsewhere.cutOff);
-  }
+  if (isCancellation(error) || isCancellation((error as Error | undefined)?.cause)) noteCancelledTask(current);
   noteRetry(current);
   const request = verdict === "declined" ? current.last : (transientRequest(current) ?? current.waiting.find(isInDoubt) ?? current.waiting[0]);
   dismiss(error);
