@@ -5,7 +5,16 @@ use jiff::fmt::friendly::SpanParser;
 
 /// Returns the milliseconds of a duration.
 pub(crate) fn parse_ms(text: &str) -> Option<u64> {
-    vm::duration_ms(text).or_else(|| released_form_ms(text))
+    if let Some(duration_ms) = vm::duration_ms(text) {
+        return Some(duration_ms);
+    }
+    let duration_ms = released_form_ms(text)?;
+    if text.contains(',') {
+        eprintln!(
+            "warning: `{text}` is read as {duration_ms} ms, because a comma marks a fraction"
+        );
+    }
+    Some(duration_ms)
 }
 
 /// Reads the spellings that released commands accept beyond the grammar, such as the ambiguous `1,500s`.

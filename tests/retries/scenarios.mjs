@@ -70,6 +70,7 @@ function draw(random, usesSdks) {
     refusedIndex: random.integer(0, count - 1),
     profile,
     faults: profile === "outage" ? [...faults.slice(0, 2), "outage"] : faults,
+    rethrow: choose({ "at once": 2, later: 1 }),
   };
 }
 

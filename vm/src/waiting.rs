@@ -139,14 +139,13 @@ impl Worker {
 impl Tasks {
     fn wait_state(&self) -> WaitState {
         let table = self.table();
-        // The schedules of an idle actor are timers too.
         let is_at_work = self.kind == Kind::Function || !table.handlers.is_empty();
         if self.is_retrying() {
             WaitState::Retrying
         } else if self.calls().next().is_some() {
             WaitState::Calling
         } else if table.waits.iter().any(|open| open.kind == wait::SLEEP)
-            || (is_at_work && !table.timers.is_empty())
+            || (is_at_work && table.timers.len() > table.schedule_timers(|id| self.node(id)))
         {
             WaitState::Sleeping
         } else {

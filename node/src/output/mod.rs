@@ -19,9 +19,9 @@ pub fn colours() -> bool {
         && std::io::stderr().is_terminal()
 }
 
-/// Prints a value as indented JSON.
+/// Prints a value as indented JSON. Escaping the control characters that JSON allows in strings keeps the value.
 pub fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
-    exact_line(&indent::indented(&serde_json::to_string(value)?));
+    line(&indent::indented(&serde_json::to_string(value)?));
     Ok(())
 }
 

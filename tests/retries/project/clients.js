@@ -110,6 +110,8 @@ export async function pay(index, scenario, transport, signal) {
     return await CLIENTS[scenario.client](attempt, signal);
   } catch (error) {
     if (scenario.refusal === "caught" && (error.status ?? error.statusCode) === 402) return { index, isRefused: true };
+    // After a wait, a step can no longer undo a timeout, and must run its function again.
+    if (scenario.rethrow === "later" && !signal?.aborted && (error.status ?? error.statusCode) === undefined) await sleep(1);
     throw error;
   }
 }

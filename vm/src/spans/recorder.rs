@@ -41,6 +41,7 @@ impl OpenSpan {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct Recorder {
     pub(super) open: OpenSpans,
     pub(super) ended: Vec<EndedSpan>,

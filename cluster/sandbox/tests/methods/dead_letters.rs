@@ -4,7 +4,18 @@ use super::*;
 
 const SCRIPT: &str = r#"
 const pay = (name, options) => step(name, () => bank.pay(name), options);
-export const Balance = actor(class { async add(name) { await pay(name); } });
+export const Balance = actor(class {
+  open() {}
+  async add(name) { await pay(name); }
+  async addLater(name) {
+    await sleep("4d");
+    await pay(name);
+  }
+  async debit() {
+    await sleep("1s");
+    this.missing.push(1);
+  }
+});
 export const Till = actor(class {
   pending = ["a", "last", "b"];
   count = 0;
@@ -62,12 +73,61 @@ export const Till = actor(class {
     });
   }
   async renamed() {
-    await step(`charge ${++this.count}`, () => bank.pay("charge"));
+    await step(`charge ${this.pending.push("more")}`, () => bank.pay("charge"));
     await pay("last");
   }
   async counting() {
     this.count++;
     await pay("last");
+  }
+  async pushing() {
+    this.pending.push("more");
+    await pay("last");
+  }
+  async balanced() {
+    this.count++;
+    await pay("last").finally(() => this.count--);
+  }
+  async show() { await bank.pay(`${this.count}/${this.totals.cents}/${this.#latest}`); }
+  totals = { cents: 0 };
+  #latest;
+  async nested() {
+    let id;
+    await step("first", async () => {
+      id = await bank.pay("first");
+      this.totals.cents += 100;
+    });
+    await forEach(["a", "b"], name => step("item", async () => {
+      await bank.pay(name);
+      await sleep("1s");
+      this.count++;
+      await sleep("1s");
+    }));
+    await pay("last");
+    await pay(`${id}!`);
+  }
+  async assigning() {
+    await step("first", async () => { this.#latest = await bank.pay("mine"); });
+    await pay("last");
+    await pay(`${this.#latest}!`);
+  }
+  overwrite() { this.#latest = "theirs"; }
+  async numbered() {
+    await step("invoice", async () => { await bank.pay(`invoice${++this.count}`); });
+    await pay("last");
+  }
+  async drawing() {
+    const code = `${Date.now()} ${Math.random()} ${crypto.getRandomValues(new Uint32Array(1))}`;
+    await step("store", () => bank.pay("store", code));
+    await pay("last");
+  }
+  async replacing() {
+    cancel(Balance, "job");
+    remote(Balance, "job", { wait: false }).addLater("job");
+    await pay("last");
+  }
+  async debiting() {
+    await remote(Balance, "1").debit();
   }
   async guarded() {
     if (this.isSeen) return;
@@ -119,6 +179,9 @@ fn a_retry_performs_only_what_was_refused_or_undone() {
             ("items", ["a b", "", "last c"]),
             ("notified", ["notice", "", "last"]),
             ("uuid", ["store", "", "last same"]),
+            ("numbered", ["invoice1", "", "last"]),
+            ("drawing", ["store", "", "last"]),
+            ("balanced", ["", "", "last"]),
         ] {
             let performed = [
                 shop.fail(method),
@@ -146,6 +209,12 @@ fn a_retry_asks_before_it_may_repeat_or_lose_a_write() {
                 "E0362",
                 json!({ "action": "answer", "value": 1 }),
                 "last",
+            ),
+            (
+                "debiting",
+                "E0362",
+                json!({ "action": "answer", "value": 1 }),
+                "",
             ),
             ("draining", "E0364", json!({ "action": "resend" }), "last b"),
             (
@@ -183,7 +252,7 @@ fn a_retry_asks_before_it_may_repeat_or_lose_a_write() {
 fn a_retry_reports_what_the_changed_fields_do_to_it() {
     let mut shop = Shop::new("requests", SCRIPT);
     for (method, report) in [
-        ("counting", "repeated changes"),
+        ("pushing", "repeated changes"),
         ("guarded", "without reaching"),
     ] {
         shop.fail(method);
@@ -191,4 +260,55 @@ fn a_retry_reports_what_the_changed_fields_do_to_it() {
         let notes = shop.notes(&format!("Till/{method}"));
         assert!(notes.contains(report), "{notes}");
     }
+}
+
+#[test]
+fn a_completed_step_changes_the_fields_once() {
+    for rules in RULES {
+        let mut shop = Shop::new(rules, SCRIPT);
+        assert_eq!(shop.fail("nested"), "first a b");
+        assert_eq!(shop.retry_days_later(), "");
+        assert_eq!(shop.fix_and_retry(), "last first!");
+        shop.send("Till/nested", "show");
+        assert_eq!(shop.performed(), "2/100/undefined", "{rules}");
+    }
+}
+
+#[test]
+fn a_retry_reads_its_own_assignment_and_keeps_that_of_a_later_message() {
+    for rules in RULES {
+        let mut shop = Shop::new(rules, SCRIPT);
+        shop.fail("assigning");
+        shop.send("Till/assigning", "overwrite");
+        assert_eq!(shop.retry_days_later(), "");
+        assert_eq!(shop.fix_and_retry(), "last mine!");
+        shop.send("Till/assigning", "show");
+        assert_eq!(shop.performed(), "0/0/theirs", "{rules}");
+    }
+}
+
+#[test]
+fn a_retry_asks_before_it_keeps_a_second_addition() {
+    for (decision, count) in [
+        (json!({ "action": "answer", "value": null }), 1),
+        (json!({ "action": "resend" }), 2),
+    ] {
+        let mut shop = Shop::new("requests", SCRIPT);
+        shop.fail("counting");
+        assert_eq!(shop.fix_and_retry(), "");
+        assert_eq!(shop.status("Till/counting"), "suspended E0364");
+        shop.resume("Till/counting", Some(decision));
+        shop.send("Till/counting", "show");
+        assert_eq!(shop.performed(), format!("last {count}/0/undefined"));
+    }
+}
+
+#[test]
+fn a_retry_does_not_cancel_what_its_method_has_started() {
+    let mut shop = Shop::new("requests", SCRIPT);
+    shop.send("Balance/job", "open");
+    shop.fail("replacing");
+    assert_eq!(shop.fix_and_retry(), "last");
+    shop.wait(2 * 24 * 60 * MINUTE_MS);
+    assert_eq!(shop.performed(), "job");
 }

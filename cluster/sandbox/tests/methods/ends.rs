@@ -14,6 +14,21 @@ export const Order = workflow(class {
     await step("refund", () => bank.pay("refund"));
   }
   async linger() { await sleep("1d"); }
+  withdrawLater() {
+    this.isWithdrawn = true;
+    void sleep("1m").then(() => bank.pay("refund"));
+  }
+});
+export const Desk = actor(class {
+  async approved() {
+    schedule.set("note", { every: "1d" });
+    await until(() => this.isApproved);
+  }
+  async declined() {
+    if (!(await bank.pay("card").catch(() => null))) throw new Error("declined");
+  }
+  remind() { schedule.set("note", { after: "1s", args: ["text"] }); }
+  note(text) {}
 });
 export const SignIn = actor(class {
   misses = 0;
@@ -59,4 +74,28 @@ fn keep_changes_applies_only_to_deliberate_errors() {
             .len(),
         3
     );
+}
+
+#[test]
+fn a_sleep_that_a_method_has_left_behind_is_reported() {
+    let mut shop = Shop::new("requests", SCRIPT);
+    shop.start("Order/1", "wait");
+    shop.send("Order/1", "withdrawLater");
+    assert!(shop.notes("Order/1").contains("had not awaited"));
+}
+
+#[test]
+fn a_method_that_cannot_succeed_becomes_a_dead_letter_and_frees_its_actor() {
+    for (method, reason) in [
+        ("approved", "`concurrent`"),
+        ("declined", "declined"),
+        ("remind", "due time"),
+    ] {
+        let mut shop = Shop::new("requests", SCRIPT);
+        shop.sandbox.services_mut().refused = vec!["card"];
+        shop.send("Desk/1", method);
+        let letters = query::dead_letters(shop.sandbox.state(), 0, 10).unwrap();
+        assert!(format!("{letters:?}").contains(reason), "{letters:?}");
+        assert_eq!(shop.status("Desk/1"), "waiting");
+    }
 }

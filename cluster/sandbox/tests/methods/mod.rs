@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use vm::{BuildLimits, Data, Limits};
 
 const PRELUDE: &str = r#"
-import { FinalError, actor, allMethodsFinished, forEach, keepChanges, remote, saga, service, sleep, step, until, workflow } from "troupe";
+import { FinalError, actor, allMethodsFinished, cancel, forEach, keepChanges, remote, saga, schedule, service, sleep, step, until, workflow } from "troupe";
 const bank = service("Bank");
 "#;
 const RULES: [&str; 2] = ["requests", "functions"];

@@ -90,7 +90,7 @@ impl Gateway {
         self.admit(target, delivery, stamp, command).await.map(drop)
     }
 
-    /// Turns a failed workflow into a suspended one, and does nothing to other runs. Batches leave failed runs alone.
+    /// Turns a failed workflow into a suspended one, and does nothing to other runs.
     ///
     /// # Errors
     /// As for [`Gateway::pause`]; `E-not-resumed` if the run cannot continue.

@@ -42,10 +42,10 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
 pub(super) const DISCARDS_FIELDS: &str =
     "in edition 1, cancelling discards the fields of a class instance";
 
-/// Explains what cancelling many instances does to their fields, if the worker is deployed as a class.
+/// Explains what cancelling many instances does to their fields, if the worker is a class of edition 1 or 2.
 pub(in crate::commands) fn explain_fields(client: &Client, worker: &str) {
     let deployed = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(worker)));
-    if deployed.is_ok_and(|deployed| deployed.worker.is_class) {
+    if deployed.is_ok_and(|it| it.worker.is_class && it.worker.edition < Some(3)) {
         eprintln!(
             "note: {DISCARDS_FIELDS}; in edition 2, it keeps them and cancels only the running handlers"
         );

@@ -23,7 +23,7 @@ pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<
             .iter()
             .for_each(|left| super::get::unresolved(&left.unresolved));
         output::line(
-            "killed    messages in its mailbox start the next run or appear in `troupe dead-letters list`",
+            "killed    its timers and schedules have ended; messages in its mailbox start the next run or appear in `troupe dead-letters list`",
         );
     }
     Ok(())

@@ -23,6 +23,14 @@ interface Scheduler {
   (operation: "calledBug", error: unknown): "rolled back" | "kept" | undefined;
   /** Returns the values of the instance's fields, including the private ones. */
   (operation: "fields"): unknown[];
+  /** Returns those that they had before the running method, if this turn has started it. */
+  (operation: "initialFields"): unknown[] | undefined;
+  /** Returns their names, in the same order. That of a private field begins with `#`. */
+  (operation: "fieldNames"): string[];
+  (operation: "setField", name: string, value: unknown): void;
+  /** Says whether this turn repeats a completed step. If so, `revertFields` or its end undoes its changes to the fields. */
+  (operation: "repeatStep", isRepeated: boolean): void;
+  (operation: "revertFields"): void;
   (operation: "isConcurrent", method: string): boolean;
   /** Keeps the method that this turn has started from being rolled back by an error that it throws. */
   (operation: "keepChanges"): void;
@@ -38,6 +46,8 @@ interface Scheduler {
 
   /** Withdraws a request. Its call then ends with a reply that was on its way, or with an error that tells whether it was sent. */
   (operation: "recall", call: Promise<unknown>): void;
+  /** If a timer of this try has begun the turn, discards the turn, and repeats it after `runtime.timedOut(current, details)`. */
+  (operation: "withdrawTimeout", current: object, details: string): void;
   /** Tells whether the result of a promise reaches `root`, or the run if there is none, or has lost a race against a timer. */
   (operation: "fateOf", promise: Promise<unknown>, root: unknown): "awaited" | "timed out" | "unknown";
   /** Returns whether a timer has caused this turn. */
@@ -56,6 +66,8 @@ interface Scheduler {
   (operation: "address", which: "self" | "outbox" | "results"): Address;
   /** Returns the name and the parameters of a method, as a call carries them. */
   (operation: "signature", name: string): string | undefined;
+  /** Returns `undefined` if the method has a rest parameter. */
+  (operation: "parameterCount", name: string): number | undefined;
   (operation: "formerMethods", name: string): string;
   (operation: "isHandler", name: string): boolean;
   /** Returns the state of that name. If the run has none, `initial` becomes it, and inherits from the previous run. */
@@ -84,7 +96,9 @@ interface Runtime {
   resumed: unknown;
   revived: unknown;
   draw: unknown;
+  drawInMethod: unknown;
   stuck: unknown;
+  timedOut: unknown;
   /** Compiled code calls this one. */
   beforeCleanup: unknown;
 }

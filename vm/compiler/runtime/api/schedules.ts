@@ -6,7 +6,7 @@
 // A method that throws in its first turn leaves no trace in the heap. A schedule with a backlog therefore sends a *probe*: a
 // message that calls nothing, and whose arrival proves that the due time before it has left the mailbox.
 
-import { canRecall } from "troupe:retries";
+import { canRecall, resendsRequests } from "troupe:retries";
 import { misuse } from "./errors.ts";
 import { readOptions, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
@@ -374,6 +374,13 @@ export function watchCall(tick: Tick, result: unknown): void {
   result.then(end, end);
 }
 
+/** A method without a parameter for the due time would take that for its first argument. */
+function requireDueParameter(method: string, args: unknown[]): void {
+  const count = resendsRequests && args.length > 0 ? scheduler("parameterCount", method) : undefined;
+  if (!count || count > args.length) return;
+  misuse("E0207", `a schedule passes the due time before its \`args\`, so \`${method}\` needs a first parameter for it, as in \`${method}(due, …)\``);
+}
+
 function read(name: string, options: Options): Omit<Schedule, "id"> {
   const { cron, timeZone, every, at, after, overlap, missed, method = name, args = [] } = options;
   if (TIMES.filter(time => options[time] !== undefined).length !== 1) {
@@ -384,6 +391,7 @@ function read(name: string, options: Options): Omit<Schedule, "id"> {
   }
   const copy = Array.isArray(args) ? scheduler("copy", args) : undefined;
   requireOption(copy !== undefined, "args", "an array of values that can be sent");
+  requireDueParameter(method, args as unknown[]);
   requireOption(timeZone === undefined || (typeof timeZone === "string" && timeZone !== "" && cron !== undefined), "timeZone", cron === undefined ? "used with `cron`" : 'a name such as "Europe/Berlin"');
   requireOption(cron === undefined || typeof cron === "string", "cron", "a string");
   requireOption(!timeZone || !(cron as string).includes("TZ="), "cron", "an expression without `TZ=` if there is a `timeZone`");

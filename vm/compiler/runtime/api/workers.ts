@@ -5,6 +5,8 @@ import { isBug, isCalledBug, misuse, suspendTurn } from "./errors.ts";
 import { takeFormerMethods } from "./formerly.ts";
 import { readOptions, requireFunction, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
+import "./progress/draws.ts";
+import { noteFieldsAtFailure } from "./progress/fields.ts";
 import { noteFailure, progressOf } from "./progress/record.ts";
 import { beginRetry, endRetry } from "./progress/retries.ts";
 import { readRevert } from "./reverts.ts";
@@ -98,9 +100,15 @@ async function runWorkflow(method: Body, receiver: unknown, input: unknown, { sc
 function suspendAfterRequest(error: unknown): Promise<never> {
   const frame = existingTask()?.frame;
   // A method that has only passed a call on has nothing half done, and must not let one bad argument stop its actor.
-  const isHalfDone = frame?.hasRequests && !(frame.writes === 1 && isCalledBug(error));
+  const hasPassedOn = frame?.writes === 1 && isCalledBug(error);
+  // A resume would not send a refused write again.
+  const isAllRefused = frame?.refusedWrites !== undefined && frame.refusedWrites === frame.writes && !frame.isRejected;
+  const isHalfDone = frame?.hasRequests && !hasPassedOn && !isAllRefused;
   if (isHalfDone && isBug(error, frame) && suspendTurn(error)) return never();
-  if (frame?.progress) noteFailure(frame.progress, error);
+  if (frame?.progress) {
+    noteFailure(frame.progress, error);
+    noteFieldsAtFailure(frame.progress);
+  }
   throw error;
 }
 
@@ -143,7 +151,7 @@ runtime.handleAgain = function handleAgain(instance: Instance, name: string, ...
   const progress = progressOf(currentTask().frame)!;
   beginRetry(progress, name);
   const result = (runtime.handle as Body)(instance, name, ...rest);
-  return Promise.resolve(result).then(() => endRetry(progress.retry!));
+  return Promise.resolve(result).then(() => endRetry(progress));
 };
 
 runtime.restarted = open;

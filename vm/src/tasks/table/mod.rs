@@ -18,6 +18,8 @@ use crate::program::Program;
 use crate::protocol::{CallId, PendingExit, RequestOptions, Row, Rows, StepKey, Target};
 use js::data::value::HeapId;
 use js::data::{Address, Data};
+use js::image::HeapNode;
+use js::image::layout::wait;
 
 pub(crate) use anchors::Anchors;
 pub(crate) use ledger::{
@@ -445,6 +447,23 @@ impl Table {
         self.ledger.add_roots(&mut roots, first);
         roots.extend(self.anchors.nodes());
         roots
+    }
+
+    /// Counts the timers of an actor's schedules. `runtime/api/schedules.ts` sets each outside all scopes, with the name
+    /// of its schedule as the argument.
+    pub(crate) fn schedule_timers<'h>(
+        &self,
+        node: impl Fn(HeapId) -> Option<&'h HeapNode>,
+    ) -> usize {
+        let mut states = self.states.iter();
+        let state = states.find(|it| it.name.as_deref() == Some("schedules"));
+        let Some(schedules) = state.and_then(|it| node(it.object)) else {
+            return 0;
+        };
+        let all = self.timers.iter().filter_map(|timer| node(timer.terms));
+        all.filter(|terms| terms.slot(wait::SCOPE).as_node().is_none())
+            .filter(|terms| schedules.properties.get(terms.slot(wait::DETAIL)).is_some())
+            .count()
     }
 
     /// Returns the timer of the jobs and inputs that earlier turns have left.

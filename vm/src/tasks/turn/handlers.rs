@@ -1,6 +1,6 @@
 //! Passes the messages of a class worker to its methods, and replies with their results.
 
-use super::{Abort, Scheduler, Step};
+use super::{Abort, Scheduler, Setting, Step};
 use crate::commands::instruction::ClassOptions;
 use crate::protocol::{CallId, End, FailedMessage, reserved};
 use crate::spans::{Operation, type_of};
@@ -187,6 +187,22 @@ impl<'p> Scheduler<'_, 'p> {
             .interface(&self.setting.definition.name);
         match interface.and_then(|it| it.method(method)) {
             Some(signature) => self.machine.text(&**signature.text()),
+            None => Value::Undefined,
+        }
+    }
+
+    /// Implements the operation `parameterCount`.
+    pub(super) fn parameter_count(&self, method: &str) -> Value<'p> {
+        let Setting {
+            program,
+            definition,
+            ..
+        } = self.setting;
+        let signature = program
+            .interface(&definition.name)
+            .and_then(|it| it.method(method));
+        match signature.filter(|it| !it.text().contains("...")) {
+            Some(signature) => Value::number(signature.count() as f64),
             None => Value::Undefined,
         }
     }
@@ -407,7 +423,7 @@ impl<'p> Scheduler<'_, 'p> {
             .class
             .is_some_and(|class| class.concurrent.is_empty());
         match self.changes.table.handlers.first() {
-            Some(&Handler { promise, .. }) if is_alone && !self.can_wake() => {
+            Some(&Handler { promise, .. }) if is_alone && !self.can_wake_method() => {
                 let error = self.stuck_error(promise);
                 self.machine.settle(promise, Err(error))?;
                 Ok(Step::Continue)

@@ -192,7 +192,8 @@ impl<'p> Host<'p> for TaskHost<'_> {
             && self.setting.program.edition().records_steps()
             && self.changes.try_borrow().is_ok()
         {
-            return super::tries::draw_in_try(machine, kind, fresh);
+            let is_one_way = self.schedule(machine, |it| it.is_in_one_way_method());
+            return super::tries::draw(machine, kind, fresh, is_one_way);
         }
         Ok(fresh)
     }

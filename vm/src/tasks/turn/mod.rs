@@ -33,6 +33,7 @@ mod spans;
 mod states;
 mod steps;
 mod streams;
+mod timeouts;
 mod timers;
 mod tracer;
 mod tries;
@@ -71,6 +72,7 @@ use continuations::Backlog;
 use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
+use timeouts::{Timeout, Withdrawal};
 
 pub(crate) use keys::{is_hashed_header, is_key_header};
 pub(crate) use queries::{apply_to_state, read_getter};
@@ -172,6 +174,7 @@ struct Changes {
     is_killed: bool,
     /// Set if the run has received a stream.
     backlog: Option<Box<Backlog>>,
+    timeout: Timeout,
 }
 
 impl Changes {
@@ -218,6 +221,7 @@ impl Changes {
             is_input_final: false,
             is_killed: false,
             backlog: None,
+            timeout: Timeout::Impossible,
         }
     }
 
@@ -313,12 +317,33 @@ struct Committed {
 
 /// Runs one turn. Without `tasks`, it starts the worker's function or class. If it traps, nothing is changed.
 pub(crate) fn run_tasks(
+    script: (&Program, &WorkerDefinition),
+    core: &mut RunCore,
+    tasks: &mut Option<Box<Tasks>>,
+    input: Input,
+    context: &TurnContext<'_>,
+    observers: Observers<'_>,
+) -> Turn {
+    match input {
+        Input::Timer { timer } if script.0.edition().records_steps() => {
+            timeouts::run_timer(observers, |withdrawal| {
+                let input = Input::Timer { timer };
+                run_once(script, core, tasks, input, context, observers, withdrawal)
+            })
+        }
+        _ => run_once(script, core, tasks, input, context, observers, &mut None),
+    }
+}
+
+/// Takes the `withdrawal` of an earlier execution of the turn, and leaves one there if this execution does not count.
+fn run_once(
     (program, definition): (&Program, &WorkerDefinition),
     core: &mut RunCore,
     tasks: &mut Option<Box<Tasks>>,
     input: Input,
     context: &TurnContext<'_>,
     observers: Observers<'_>,
+    withdrawal: &mut Option<Withdrawal>,
 ) -> Turn {
     static NO_IMAGE: Image = Image::new();
     let setting = Setting {
@@ -332,6 +357,7 @@ pub(crate) fn run_tasks(
     };
     // The changes are large, so they stay in place.
     let mut changes = RefCell::new(Changes::of(core, setting.tasks));
+    changes.get_mut().timeout = Timeout::of(&setting, &input, withdrawal.take());
     let host = TaskHost::new(setting, &changes);
     let on_bug = OnBug::of(&setting, &input);
     let raised = host.changes.borrow_mut().prepare(&setting, &input, on_bug);
@@ -372,6 +398,7 @@ pub(crate) fn run_tasks(
         Ok(committed) => store((program, definition), core, tasks, committed, changes),
         Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
         Err(abort) => {
+            *withdrawal = mem::take(&mut changes.timeout).into_withdrawal();
             observers.note_rollback();
             undone(core, abort, changes.on_bug, context)
         }
@@ -410,6 +437,7 @@ fn undone(core: &mut RunCore, abort: Abort, on_bug: OnBug, context: &TurnContext
 fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Result<End, Abort> {
     let has_backlog = host.changes.borrow().backlog.is_some();
     module_timers::fire_before(machine, host, &input)?;
+    timeouts::resend_before(machine, host, &input)?;
     let mut step = match host.setting.tasks {
         None => start(machine, host, input)?,
         Some(_) if has_backlog => host.schedule(machine, |it| it.deliver_in_order(input))?,
@@ -542,7 +570,11 @@ fn commit(
     host: &TaskHost<'_>,
     mut end: End,
 ) -> Result<Committed, Abort> {
-    host.schedule(machine, |scheduler| scheduler.finish(&mut end));
+    host.schedule(machine, |scheduler| {
+        let reverted = scheduler.revert_fields();
+        scheduler.finish(&mut end);
+        reverted
+    })?;
     let context = host.setting.context;
     let changes = &mut *host.changes.borrow_mut();
     let bytes_max = (context.limits.state_bytes).saturating_sub(changes.table.stored_bytes());

@@ -8,8 +8,8 @@ use crate::spans::Operation;
 use js::codes;
 use js::data::value::Value;
 use js::data::{Address, Data};
-use js::image::HeapNode;
 use js::image::layout::scope;
+use js::image::{HeapNode, Slot};
 use js::machine::standard::Completion;
 
 fn text_of(value: &Value<'_>) -> String {
@@ -37,6 +37,9 @@ impl<'p> Scheduler<'_, 'p> {
             "calledBug" => Ok(self.called_bug(&first)),
             "deleteSelf" => self.request_deletion(),
             "fields" => self.field_values(),
+            "initialFields" => self.initial_field_values(),
+            "fieldNames" => self.field_names(),
+            "revertFields" => self.revert_fields().map(|()| Value::Undefined),
             "isConcurrent" => Ok((self.setting.class)
                 .is_some_and(|it| it.concurrent.contains(&text_of(&first)))
                 .into()),
@@ -45,6 +48,7 @@ impl<'p> Scheduler<'_, 'p> {
             "sizeOf" => self.size_of(first),
             "backOff" => self.back_off(first, second, third),
             "recall" => self.recall(first).map(|()| Value::Undefined),
+            "withdrawTimeout" => self.withdraw_timeout(first, text_of(&second)),
             "endRetries" => {
                 self.changes.has_new_retries = true;
                 Ok(Value::Undefined)
@@ -58,6 +62,7 @@ impl<'p> Scheduler<'_, 'p> {
             }
             "address" => Ok(self.own_address(&text_of(&first))),
             "signature" => Ok(self.signature_of(&text_of(&first))),
+            "parameterCount" => Ok(self.parameter_count(&text_of(&first))),
             "formerMethods" => Ok(self.former_methods(&text_of(&first))),
             "isHandler" => {
                 let mut handlers = self
@@ -89,6 +94,10 @@ impl<'p> Scheduler<'_, 'p> {
             [0, 1, 2, 3].map(|at| arguments.get(at).copied().unwrap_or(Value::Undefined));
         match name {
             "keepChanges" => self.changes.methods.keeps_changes = true,
+            "repeatStep" => {
+                self.changes.methods.repeats_step = Slot::from(first) == Slot::Boolean(true)
+            }
+            "setField" => self.set_named_field(first, second),
             "setTask" => self.set_task(first, second),
             "endTask" => self.end_span(first.as_node(), arguments.get(1)),
             "setCode" => first

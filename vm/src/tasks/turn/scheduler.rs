@@ -199,10 +199,24 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Returns whether an input other than a cancellation can still affect the run's waits.
     pub(super) fn can_wake(&self) -> bool {
+        self.waking_count() > 0
+    }
+
+    /// Like `can_wake`, for a method that blocks its mailbox. The timer of a schedule only adds to that mailbox.
+    pub(super) fn can_wake_method(&self) -> bool {
+        let count = self.waking_count();
+        let table = &self.changes.table;
+        if count > table.timers.len() || !self.accounts_for_methods() {
+            return count > 0;
+        }
+        count > table.schedule_timers(|id| Some(self.machine.node(id)))
+    }
+
+    fn waking_count(&self) -> usize {
         let table = &self.changes.table;
         let conditions = table.waits.iter();
         let conditions = conditions.filter(|open| open.kind == wait::UNTIL && open.timer.is_none());
-        table.wait_count() > conditions.count()
+        table.wait_count() - conditions.count()
     }
 
     /// Creates the error for a promise that nothing can settle, with the stack of the innermost call that waits.

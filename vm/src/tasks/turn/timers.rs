@@ -56,7 +56,7 @@ impl<'p> Scheduler<'_, 'p> {
         let period_ms = (name == "setInterval").then_some(delay_ms.max(1));
         // An interval is no timeout, and may renew a lease.
         if period_ms.is_none() {
-            self.follow_try_clock(terms, (self.setting.context.now_ms + delay_ms) as f64);
+            self.follow_try_clock(terms, delay_ms as f64)?;
         }
         let timer = self.set_timer(period_ms.unwrap_or(delay_ms));
         let id = timer + 1;
@@ -88,14 +88,23 @@ impl<'p> Scheduler<'_, 'p> {
             .iter()
             .position(|open| open.timer == Some(timer))
         {
-            match self.postpone_wait(table.waits[at].promise)? {
+            let promise = table.waits[at].promise;
+            self.note_repeated_step(self.scope_of(promise));
+            match self.postpone_wait(promise)? {
                 Some(later) => self.changes.table.waits[at].timer = Some(later),
                 None => self.wait_timed_out(at)?,
             }
         } else if let Some(at) = table.calls.position(|call| call.timer == Some(timer)) {
             self.call_timed_out(at)?;
         } else if let Some(at) = table.timers.iter().position(|set| set.timer == timer) {
-            match self.postpone_timer(table.timers[at].terms)? {
+            let Timer {
+                terms, period_ms, ..
+            } = table.timers[at];
+            self.note_repeated_step(self.machine.node(terms).slot(wait::SCOPE).as_node());
+            if period_ms.is_some() {
+                self.note_interval(terms)?;
+            }
+            match self.postpone_timer(terms)? {
                 Some(later) => self.changes.table.timers[at].timer = later,
                 None => return self.fire_callback(at),
             }

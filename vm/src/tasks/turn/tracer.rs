@@ -32,7 +32,7 @@ fn keys(effects: &[Effect]) -> impl Iterator<Item = EffectKey> {
     })
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Tracer {
     /// Whether to record the statements. Otherwise only the offsets of effects are needed.
     is_stepping: bool,

@@ -16,7 +16,11 @@ use js::machine::Machine;
 use js::machine::host::DrawKind;
 use js::machine::standard::{Completion, Destination};
 
-fn property<'m>(machine: &'m Machine<'_>, object: HeapId, name: &str) -> Option<&'m Slot> {
+pub(super) fn property<'m>(
+    machine: &'m Machine<'_>,
+    object: HeapId,
+    name: &str,
+) -> Option<&'m Slot> {
     Some(&machine.node(object).properties.get(&name.into())?.value)
 }
 
@@ -28,10 +32,12 @@ fn try_of(machine: &Machine<'_>, scope: Option<HeapId>) -> Option<HeapId> {
 }
 
 /// Passes a clock reading or a random value through the current try, which records it or replaces it with a recorded one.
-pub(super) fn draw_in_try<'p>(
+/// Outside steps, a method without a caller does the same for the retry of its dead letter.
+pub(super) fn draw<'p>(
     machine: &mut Machine<'p>,
     kind: DrawKind,
     fresh: Value<'p>,
+    is_in_one_way_method: bool,
 ) -> Completion<'p> {
     let caller = machine.running_functions().next();
     let origin = caller.and_then(|function| Some(machine.code.details(function)?.origin));
@@ -39,13 +45,20 @@ pub(super) fn draw_in_try<'p>(
     if origin == Some(FileOrigin::Runtime) && matches!(kind, DrawKind::Clock | DrawKind::Number) {
         return Ok(fresh);
     }
-    let has_room = |record: &HeapId| {
-        let left = property(machine, *record, "drawsLeft").and_then(Slot::as_number);
+    let has_room = |record: HeapId| {
+        let left = property(machine, record, "drawsLeft").and_then(Slot::as_number);
         left.is_some_and(|left| left > 0.0)
     };
-    let Some(record) = try_of(machine, machine.state.scope).filter(has_room) else {
-        return Ok(fresh);
+    let (hook, record) = match try_of(machine, machine.state.scope) {
+        Some(record) if has_room(record) => ("draw", Value::Node(record)),
+        None if is_in_one_way_method => ("drawInMethod", Value::Undefined),
+        _ => return Ok(fresh),
     };
+    // The program of an earlier release has no such function.
+    let hook = machine.get(Intrinsic::Runtime.id(), hook)?;
+    if !hook.is_function() {
+        return Ok(fresh);
+    }
     let name = match kind {
         DrawKind::Clock => "clock".to_owned(),
         DrawKind::Number => "number".to_owned(),
@@ -57,8 +70,7 @@ pub(super) fn draw_in_try<'p>(
         None => name,
     };
     let source = machine.text(source.as_str());
-    let draw = machine.get(Intrinsic::Runtime.id(), "draw")?;
-    machine.call(&draw, &[Value::Node(record), source, fresh])
+    machine.call(&hook, &[source, fresh, record])
 }
 
 impl<'p> Scheduler<'_, 'p> {
@@ -82,14 +94,18 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Makes a new timer or sleep follow the clock of the current try, if that has one.
-    pub(super) fn follow_try_clock(&mut self, terms: HeapId, deadline_ms: f64) -> Option<()> {
-        let (record, held_ms) = self.clock_of(terms)?;
-        let until_ms = property(self.machine, record, "heldUntil")?.as_number()?;
-        let ahead_ms = (until_ms - self.setting.context.now_ms as f64).max(0.0);
-        let slot = self.mark_slot(terms)?;
+    pub(super) fn follow_try_clock(&mut self, terms: HeapId, delay_ms: f64) -> Result<(), Trap> {
+        let Some(((record, held_ms), slot)) = self.clock_of(terms).zip(self.mark_slot(terms))
+        else {
+            return Ok(());
+        };
+        let now_ms = self.setting.context.now_ms as f64;
+        let until_ms = property(self.machine, record, "heldUntil").and_then(Slot::as_number);
+        let ahead_ms = (until_ms.unwrap_or_default() - now_ms).max(0.0);
         self.machine.set_field(terms, slot, held_ms - ahead_ms);
-        self.machine.set_field(terms, wait::DEADLINE, deadline_ms);
-        Some(())
+        self.machine
+            .set_field(terms, wait::DEADLINE, now_ms + delay_ms);
+        self.machine.set(terms, "delay", Value::number(delay_ms))
     }
 
     /// Moves the deadline of a due timer by the time for which its try has been held, if it follows that clock.
@@ -117,7 +133,21 @@ impl<'p> Scheduler<'_, 'p> {
         }
         self.machine
             .set(record, "timerFiredAt", Value::number(now_ms))?;
+        if let Some(delay_ms) = property(self.machine, terms, "delay").and_then(Slot::as_number) {
+            self.machine
+                .set(record, "timerDelay", Value::number(delay_ms))?;
+            self.changes.timeout.note_fired(record);
+        }
         Ok(None)
+    }
+
+    /// Tells a try that one of its intervals is about to fire.
+    pub(super) fn note_interval(&mut self, terms: HeapId) -> Result<(), Trap> {
+        let now = Value::number(self.setting.context.now_ms as f64);
+        match self.clock_of(terms) {
+            Some((record, _)) => self.machine.set(record, "intervalFiredAt", now),
+            None => Ok(()),
+        }
     }
 
     /// Like `postpone_timer`, for the promise of a wait.

@@ -89,7 +89,7 @@ impl<'p> Scheduler<'_, 'p> {
         if date.is_none()
             && let Some(terms) = self.machine.field(promise, promise::WAIT).as_node()
         {
-            self.follow_try_clock(terms, deadline);
+            self.follow_try_clock(terms, deadline - now_ms)?;
         }
         self.classify_sleep_span(promise);
         Ok(Value::Node(promise))

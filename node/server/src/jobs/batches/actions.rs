@@ -22,6 +22,12 @@ pub(super) enum Effect {
     Skipped,
 }
 
+/// A resume of a whole worker must not also repeat the requests on which its runs have failed.
+fn asks_for_failed_runs(request: &Request) -> bool {
+    let status = request.filter.as_ref().and_then(|it| it.status.as_deref());
+    status == Some("failed")
+}
+
 impl Jobs {
     pub(super) async fn act(
         &self,
@@ -55,7 +61,12 @@ impl Jobs {
                 self.gateway.pause(&target, true, &delivery).await?;
                 before.is_none_or(|view| !view.is_paused)
             }
-            BatchAction::Resume => self.resume_run(&target, plans, &delivery).await?,
+            BatchAction::Resume => {
+                if asks_for_failed_runs(request) {
+                    self.gateway.revive(&target, &delivery).await?;
+                }
+                self.resume_run(&target, plans, &delivery).await?
+            }
             BatchAction::Dismiss => {
                 let problem = request.filter.as_ref().and_then(|it| it.problem.clone());
                 match self.gateway.dismiss(&target, problem, &delivery).await {

@@ -70,7 +70,7 @@ impl Fingerprints {
         let mut scanned = BTreeSet::new();
         let mut open = workspace::editable_packages(&project);
         for file in own {
-            open.extend(self.linked_packages(file, &mut searched));
+            open.extend(self.packages_of(file, &project, &mut searched));
         }
         while let Some(package) = open.pop() {
             if project.starts_with(&package) || !scanned.insert(package.clone()) {
@@ -78,21 +78,32 @@ impl Fingerprints {
             }
             for file in files(&package, &[]).filter(|it| is_source(it) && !excluded.contains(it)) {
                 if let Some(hash) = self.of_file(&file) {
-                    open.extend(self.linked_packages(&file, &mut searched));
+                    open.extend(self.packages_of(&file, &project, &mut searched));
                     self.package_files.insert(file, hash);
                 }
             }
         }
     }
 
-    fn linked_packages(&self, file: &Path, searched: &mut BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    fn packages_of(
+        &self,
+        file: &Path,
+        project: &Path,
+        searched: &mut BTreeSet<PathBuf>,
+    ) -> Vec<PathBuf> {
         let names = self
             .summaries
             .get(file)
             .into_iter()
             .flat_map(|it| &it.imports);
         names
-            .filter_map(|name| workspace::linked_package(file, name, searched))
+            .filter_map(|name| {
+                if name.starts_with("../") {
+                    workspace::sibling_package(file, name, project)
+                } else {
+                    workspace::linked_package(file, name, searched)
+                }
+            })
             .collect()
     }
 

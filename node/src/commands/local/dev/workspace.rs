@@ -1,9 +1,11 @@
-//! Finds the packages of a workspace that a project uses: links in `node_modules`, and editable installs of Python.
+//! Finds the packages of a workspace that a project uses: links in `node_modules`, directories that it imports by a
+//! relative path, and editable installs of Python.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Returns the packages that a JavaScript or TypeScript file imports. An import in a comment counts too.
+/// Returns the packages that a JavaScript or TypeScript file imports, and its paths that begin with `../`. An import in a
+/// comment counts too.
 pub(super) fn imported_packages(text: &str) -> BTreeSet<String> {
     let pieces = text.split(['"', '\'']);
     let pairs = pieces.clone().zip(pieces.skip(1));
@@ -12,6 +14,9 @@ pub(super) fn imported_packages(text: &str) -> BTreeSet<String> {
         let is_import = ["from", "import", "require"]
             .iter()
             .any(|word| before.ends_with(*word));
+        if is_import && specifier.starts_with("../") {
+            return Some(specifier.to_owned());
+        }
         let is_package = specifier.starts_with(|it: char| it == '@' || it.is_alphanumeric());
         let segments = 1 + usize::from(specifier.starts_with('@'));
         (is_import && is_package)
@@ -38,6 +43,19 @@ pub(super) fn linked_package(
     let real = found.canonicalize().ok()?;
     let is_installed = real.iter().any(|part| part == "node_modules");
     (!is_installed).then_some(real)
+}
+
+/// Returns the directory to which a relative import leads, if that is outside the project.
+pub(super) fn sibling_package(file: &Path, specifier: &str, project: &Path) -> Option<PathBuf> {
+    let target = file.parent()?.join(specifier);
+    let directory = if target.is_dir() {
+        target.as_path()
+    } else {
+        target.parent()?
+    };
+    let real = directory.canonicalize().ok()?;
+    let is_installed = real.iter().any(|part| part == "node_modules");
+    (!is_installed && !real.starts_with(project)).then_some(real)
 }
 
 /// Returns the directories that the `.pth` files of the nearest `.venv` add to Python's search path.

@@ -5,9 +5,9 @@ import { canRecall } from "troupe:retries";
 import type { Frame, Task } from "../records.ts";
 import type { Progress } from "../rules.ts";
 import { countUse, scheduler } from "../tasks.ts";
+import type { Draw } from "./draws.ts";
 import type { Retry } from "./retries.ts";
 
-const isDeploying = native("isDeploying");
 /** Beyond this size, entries keep no data. Beyond twice this size, there are no further entries. */
 const BYTES_MAX = 512 << 10;
 const DATA_BYTES_MAX = 128 << 10;
@@ -16,7 +16,7 @@ const CAUSES_MAX = 16;
 /** The property of an error that lists the entries which have failed with it. */
 const FAILED = Symbol("failed");
 
-/** A step, a write outside steps, or a UUID. */
+/** A step, or a write outside steps. */
 export interface Entry {
   label: string;
   state: "open" | "completed" | "failed" | "undone";
@@ -31,14 +31,19 @@ export interface Entry {
   generation?: number;
   /** The contents of a write outside steps, or their digest. */
   contents?: string;
-  /** Its result, or what a step needs to continue. */
+  /** Its result, or what a step needs to run again, or both. */
   data?: Progress & { result?: [unknown] };
   bytes: number;
   /** Whether the method has failed with its error. */
   isCause?: boolean;
   /** Whether it is a step inside another. */
   isInner?: boolean;
-  hasChangedFields?: boolean;
+  /** Whether it is a step that has fetched an access token. */
+  hasToken?: boolean;
+  /** The fingerprints of the values that a step has assigned to fields, by their names. */
+  assigned?: Map<string, string>;
+  /** The values at its start of the fields that it has counted up or down. */
+  counters?: Map<string, number>;
 }
 
 /** Plain data, which a dead letter can hold. */
@@ -52,6 +57,13 @@ interface MethodRecord {
   hasWorkerCalls?: boolean;
   /** Whether the method has fetched an access token. */
   hasTokens?: boolean;
+  /** The values that it has drawn outside steps, by their place and source, and their size. */
+  draws?: Map<string, Draw[]>;
+  drawnLength?: number;
+  /** The fingerprints of the assigned fields when it failed. */
+  fieldsAtFailure?: Map<string, string>;
+  /** The amounts that its first execution has added to fields, and left there. */
+  added?: Map<string, number>;
 }
 
 /** `vm/src/tasks/turn/methods/progress.rs` reads `record`. */
@@ -59,23 +71,24 @@ export interface MethodProgress {
   record: MethodRecord;
   /** Set if the message was a dead letter. */
   retry?: Retry;
+  /** The values of the fields before its first execution, if they are known. */
+  initialFields?: unknown[];
   counts?: Map<string, number>;
+  /** The number of values that this execution has drawn, by their place and source. */
+  drawn?: Map<string, number>;
   hasFailed?: boolean;
-}
-
-/** Returns whether the running code belongs to a method without a caller. */
-export function mayBecomeDeadLetter(): boolean {
-  return canRecall && !isDeploying() && scheduler("earlierProgress") !== undefined;
 }
 
 /** Returns `null` for work that cannot become a dead letter. */
 export function progressOf(frame: Frame): MethodProgress | null {
   if (frame.progress !== undefined) return frame.progress;
   const earlier = canRecall ? (scheduler("earlierProgress") as MethodRecord | null | undefined) : undefined;
-  return (frame.progress = earlier === undefined ? null : { record: earlier ?? { entries: new Map(), positions: 0, bytes: 0 } });
+  if (earlier === undefined) return (frame.progress = null);
+  if (earlier) return (frame.progress = { record: earlier });
+  return (frame.progress = { record: { entries: new Map(), positions: 0, bytes: 0 }, initialFields: scheduler("initialFields") });
 }
 
-/** Returns the id of the next request or value of a kind outside steps. */
+/** Returns the id of the next request of a kind outside steps. */
 export function nextId(progress: MethodProgress, { names }: Task, kind: string): string {
   const place = `${names.id}\0\0${kind}`;
   // A loop must not add counts for ever.
@@ -124,9 +137,13 @@ export function noteFailure(progress: MethodProgress, error: unknown): void {
   progress.hasFailed = true;
   let current = error as Failure;
   for (let depth = 0; current && depth < CAUSES_MAX; depth++) {
+    // A called method that has a bug after a wait keeps its changes, so only an operator can tell whether to call it again.
+    const isHalfDone = scheduler("calledBug", current) === "kept";
     for (const id of current[FAILED] ?? []) {
       const entry = progress.record.entries.get(id);
-      if (entry) entry.isCause = true;
+      if (!entry) continue;
+      entry.isCause = true;
+      if (isHalfDone) Object.assign(entry, { hasEffect: true, data: undefined });
     }
     current = current.cause as Failure;
   }

@@ -1,5 +1,4 @@
-// Records the writes and the UUIDs that a method without a caller makes outside steps, and repeats their results when its dead
-// letter is retried.
+// Records the writes that a method without a caller makes outside steps, and repeats their results when its dead letter is retried.
 
 import { copyOf, digestOf, fullText, isForToken, quoteRequest, withText } from "../contents.ts";
 import { isCancellation } from "../errors.ts";
@@ -7,10 +6,10 @@ import { outcomeOfDecision } from "../operator.ts";
 import { KEY_LIFETIME } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { isServiceRefusal, meaningOf } from "../statuses.ts";
-import { currentTask, existingTask, nextRequestId, scheduler, sleepUntil } from "../tasks.ts";
-import { beginEntry, endEntry, keepData, mayBecomeDeadLetter, nextId, noteError, progressOf } from "./record.ts";
+import { nextRequestId, scheduler, sleepUntil } from "../tasks.ts";
+import { beginEntry, endEntry, keepData, nextId, noteError, progressOf } from "./record.ts";
 import type { Entry, MethodProgress } from "./record.ts";
-import { PASSED_OVER, askToRepeat, earlierEntry, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
+import { PASSED_OVER, askAboutDoubled, askToRepeat, isPassedOver, isReversed, mayBeReversed, reach, replacedBy } from "./retries.ts";
 
 /** Stands for a request in a question to an operator. */
 const NO_STEP = { name: "" } as Step;
@@ -123,6 +122,12 @@ function sendOnce(write: Write, entry: Entry | undefined): Promise<unknown> {
   return performRecorded(write);
 }
 
+function performAgain(write: Write, entry: Entry | undefined): Promise<unknown> {
+  const obstacle = obstacleTo(write, entry);
+  if (obstacle) return askAbout(write, obstacle);
+  return entry?.data ? repeatResult(write, entry) : performRecorded(write);
+}
+
 /** Makes a request with `perform`, unless an earlier execution of the method has made it. */
 export function requestOnce(caller: Task, outgoing: Outgoing, perform: Write["perform"]): Promise<unknown> {
   const progress = progressOf(caller.frame);
@@ -139,26 +144,6 @@ export function requestOnce(caller: Task, outgoing: Outgoing, perform: Write["pe
   if (!progress.retry) return performRecorded(write);
   const entry = reach(progress, id);
   if (outgoing.options.isOneWay) return sendOnce(write, entry);
-  const obstacle = obstacleTo(write, entry);
-  if (obstacle) return askAbout(write, obstacle);
-  return entry?.data ? repeatResult(write, entry) : performRecorded(write);
+  if (progress.retry.doubled) return askAboutDoubled(progress.retry, NO_STEP).then(() => performAgain(write, entry));
+  return performAgain(write, entry);
 }
-
-const randomUuid = runtime.randomUuid;
-
-// A skipped step may have given a receiver this UUID, which the later steps must then use too.
-runtime.randomUuid = function recordedUuid(): string {
-  const fresh = randomUuid();
-  const task = existingTask();
-  if (task ? task.step : !mayBecomeDeadLetter()) return fresh;
-  const caller = task ?? currentTask();
-  const progress = progressOf(caller.frame);
-  if (!progress || progress.hasFailed) return fresh;
-  const id = nextId(progress, caller, "uuid");
-  const earlier = earlierEntry(progress, id);
-  if (earlier && precedesWrite(progress.retry!, earlier)) return earlier.contents!;
-  const entry = beginEntry(progress, id, "a UUID");
-  if (!entry) return fresh;
-  endEntry(progress, entry, "completed", false);
-  return (entry.contents = fresh);
-};

@@ -4,8 +4,11 @@ import { FinalError } from "../errors.ts";
 import { commitDecision, requireDecision } from "../operator.ts";
 import type { Step } from "../records.ts";
 import { scheduler } from "../tasks.ts";
-import { accumulatingFields, differ } from "./fields.ts";
+import { accumulatingFields, addedSince, restoreLaterValues, subtract } from "./fields.ts";
+import type { Reassigned } from "./fields.ts";
 import type { Entry, MethodProgress } from "./record.ts";
+
+const ROUNDING_ERROR = 1e-9;
 
 export const PASSED_OVER = "had failed before the message became a dead letter, and the method then made another write, perhaps in its place";
 
@@ -30,6 +33,10 @@ export interface Retry {
   leftOut?: Set<Entry>;
   /** The fields at its start. Set until it gets beyond the completed work. */
   fields: unknown[] | undefined;
+  reassigned: Map<string, Reassigned>;
+  /** The amounts that it has added to fields a second time, until an operator has decided about them, and that decision. */
+  doubled?: Map<string, number>;
+  decision?: Promise<void>;
 }
 
 export function beginRetry(progress: MethodProgress, method: string): void {
@@ -52,11 +59,12 @@ export function beginRetry(progress: MethodProgress, method: string): void {
     labels: new Set(all.map(it => it.label)),
     unreached: new Set(writes.filter(it => !it.isInner && it.start <= (failure?.start ?? Infinity))),
     fields: accumulatingFields(),
+    reassigned: new Map(),
   };
 }
 
 /** Returns the entry of an earlier execution, unless this one has replaced it. */
-export function earlierEntry({ record, retry }: MethodProgress, id: string): Entry | undefined {
+function earlierEntry({ record, retry }: MethodProgress, id: string): Entry | undefined {
   const entry = record.entries.get(id);
   return entry && retry && entry.start <= retry.earlierEnd ? entry : undefined;
 }
@@ -71,24 +79,55 @@ export function reach(progress: MethodProgress, id: string): Entry | undefined {
     retry.leftOut = retry.unreached;
     retry.unreached = new Set();
   }
-  if (entry?.state !== "completed") checkFields(retry);
+  if (entry?.state !== "completed") checkFields(progress);
   return entry;
 }
 
-function checkFields(retry: Retry): void {
-  if (retry.fields && differ(retry.fields, accumulatingFields())) {
-    const advice = "check them, and change fields inside a step or after the last one";
-    scheduler("report", "ambiguous", retry.label, `the retry of a dead letter has repeated changes to the instance's fields; ${advice}`);
-  }
-  retry.fields = undefined;
+function reportRepeatedChanges({ label }: Retry): void {
+  const advice = "check them, and change fields inside a step or after the last one";
+  scheduler("report", "ambiguous", label, `the retry of a dead letter has repeated changes to the instance's fields; ${advice}`);
+}
+
+/** Compares the fields once the retry is beyond the completed work. */
+function checkFields({ record, retry }: MethodProgress): void {
+  const before = retry!.fields;
+  retry!.fields = undefined;
+  if (!before) return;
+  const doubled = [...addedSince(before)].filter(([name, amount]) => Math.abs(amount / (record.added?.get(name) ?? 0) - 1) < ROUNDING_ERROR);
+  if (doubled.length > 0) retry!.doubled = new Map(doubled);
+  if (accumulatingFields().filter((now, at) => !Object.is(now, before[at])).length > doubled.length) reportRepeatedChanges(retry!);
+}
+
+async function decideAboutDoubled(retry: Retry, step: Step): Promise<void> {
+  const doubled = retry.doubled!;
+  const changes = [...doubled].map(([name, amount]) => `\`${name}\` by ${amount}`).join(" and ");
+  const problem = `is part of a retried dead letter, whose method has changed ${changes} a second time (\`--answer null\` undoes that, and \`--resend\` keeps it)`;
+  const decision = await requireDecision(step, "E0364", problem);
+  if (decision.action !== "resend") subtract(doubled);
+  retry.doubled = undefined;
+  await commitDecision();
+  if (decision.action === "fail") throw new FinalError(decision.message);
+}
+
+/** Asks an operator before any new work if `doubled` is set. The method may have used the new value, as for a serial number. */
+export function askAboutDoubled(retry: Retry, step: Step): Promise<void> {
+  return (retry.decision ??= decideAboutDoubled(retry, step));
 }
 
 /** Reports a retry that returns without having done anything, as it does if the failed execution has marked its message as seen. */
-export function endRetry(retry: Retry): void {
+export function endRetry(progress: MethodProgress): void {
+  const retry = progress.retry!;
   if (retry.fields && retry.failure) {
     scheduler("report", "ambiguous", retry.label, `the retry of a dead letter has returned without reaching ${retry.failure.label}, which had failed`);
   }
-  checkFields(retry);
+  checkFields(progress);
+  if (retry.doubled) reportRepeatedChanges(retry);
+  restoreLaterValues(progress);
+}
+
+/** Returns whether the running code precedes work that an earlier execution has begun, and so has run before. */
+export function isRepeating(retry: Retry | undefined): boolean {
+  return retry?.fields !== undefined && (retry.failure !== undefined || retry.unreached.size > 0);
 }
 
 /** Returns whether a write that still holds may depend on an entry's outcome. */

@@ -2,15 +2,15 @@
 
 import { copyOf } from "../contents.ts";
 import { endUse } from "../names.ts";
-import { labelOf } from "../operator.ts";
+import { labelOf, resumes } from "../operator.ts";
 import { KEY_LIFETIME, option } from "../options.ts";
 import type { Step } from "../records.ts";
 import { mayHaveActed, rulesOf } from "../rules.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
-import { differ, fieldSummary } from "./fields.ts";
+import { beginRepetition, endRepetition, noteAssignments } from "./fields.ts";
 import { beginEntry, endEntry, keepData, noteError } from "./record.ts";
 import type { Entry, MethodProgress } from "./record.ts";
-import { PASSED_OVER, askToRepeat, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
+import { PASSED_OVER, askAboutDoubled, askToRepeat, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
 
 /** A loop may give a position to another item in a retry, so its steps are never skipped without comparing their requests. */
 function isInLoop({ name, options, caller: { names, step } }: Step): boolean {
@@ -22,25 +22,42 @@ export function beginStep(progress: MethodProgress, step: Step): void {
   if (!entry) return;
   entry.generation = step.generation;
   if (step.caller.step) entry.isInner = true;
-  step.fields = fieldSummary();
+  if (step.repetition) beginRepetition(step.repetition.earlier);
+  else step.fields = scheduler("fields");
 }
 
 /**
  * Keeps the requests of a step, with which its function can run again, or else its result. Running again shows whether it still
- * means the same writes, and repeats its assignments: those to variables must be repeated, but those to fields must not.
+ * means the same writes, and repeats its assignments to variables.
  */
 function keepOutcome(progress: MethodProgress, entry: Entry, step: Step): void {
   // Inner steps must be called again, so that a saga gets their undos.
   const hasInnerUndos = step.caller.saga !== undefined && (step.log ?? step.journal)!.steps !== undefined;
   const canSkip = entry.state === "completed" && !isInLoop(step) && !hasInnerUndos;
   const keepResult = (): boolean => canSkip && keepData(progress, entry, { result: [step.value] });
-  const hasChangedFields = canSkip && differ(step.fields!, fieldSummary());
-  if (hasChangedFields && (entry.hasEffect || !step.hasToken) && keepResult()) {
-    entry.hasChangedFields = true;
-  } else if (entry.hasEffect) {
-    if (!keepData(progress, entry, rulesOf(step).progressOf(step, true))) keepResult();
+  if (entry.hasEffect) {
+    const log = rulesOf(step).progressOf(step, true);
+    const hasBoth = canSkip && step.value !== undefined && keepData(progress, entry, { ...log, result: [step.value] });
+    if (!hasBoth && !keepData(progress, entry, log)) keepResult();
   } else if (step.value !== undefined && !step.hasToken) {
     keepResult();
+  }
+}
+
+function recordFields(progress: MethodProgress, entry: Entry, step: Step): void {
+  const { repetition, fields } = step;
+  step.repetition = step.fields = undefined;
+  if (!repetition) {
+    if (fields && entry.state === "completed") noteAssignments(entry, fields, step.source ?? step.body);
+  } else if (repetition.resumes === resumes) {
+    const { assigned, counters, data } = repetition.earlier;
+    endRepetition(progress, repetition.earlier);
+    Object.assign(entry, { assigned, counters });
+    // It may have computed another result from fields that have changed since.
+    if (data?.result && entry.state === "completed" && entry.hasEffect) step.value = copyOf(data.result[0]);
+  } else {
+    // An operator has let it make other writes, so its changes are new too.
+    scheduler("repeatStep", false);
   }
 }
 
@@ -55,6 +72,8 @@ export function recordStep(progress: MethodProgress, step: Step): void {
   const isCompleted = step.state === "completed" && !step.hasNoEffect;
   const isLogin = step.hasToken === true && log?.requests.length === 1;
   endEntry(progress, entry, isCompleted ? "completed" : "failed", !isLogin && mayHaveActed(step));
+  if (step.hasToken) entry.hasToken = true;
+  recordFields(progress, entry, step);
   if (step.state === "refused") noteError(step.value, step.id);
   if (log && step.options.key === undefined) keepOutcome(progress, entry, step);
 }
@@ -72,7 +91,7 @@ function complete(step: Step, [value]: [unknown]): void {
 
 function restoreEntry(progress: MethodProgress, step: Step, entry: Entry): void {
   const { result, ...log } = copyOf(entry.data ?? {});
-  if (result) return entry.hasEffect || entry.hasChangedFields || precedesWrite(progress.retry!, entry) ? complete(step, result) : undefined;
+  if (result && !log.log && !log.storedJournal) return entry.hasEffect || precedesWrite(progress.retry!, entry) ? complete(step, result) : undefined;
   Object.assign(step, log);
   // The method fetches its tokens again, so the credentials of its requests change.
   const journal = progress.record.hasTokens ? step.storedJournal : undefined;
@@ -90,6 +109,7 @@ function restoreUnknown(progress: MethodProgress, step: Step): void {
 export async function restoreStep(progress: MethodProgress, step: Step): Promise<void> {
   const retry = progress.retry!;
   const entry = reach(progress, step.id);
+  if (retry.doubled) await askAboutDoubled(retry, step);
   // The method needed a turn for each step, so it cannot pass many within the budget of one.
   await sleepUntil(Date.now());
   step.generation = entry?.generation ?? step.generation;
@@ -107,4 +127,7 @@ export async function restoreStep(progress: MethodProgress, step: Step): Promise
   }
   restoreEntry(progress, step, entry);
   if (step.state === "completed" && !entry.hasEffect) endUse(step, false);
+  // Without a write to compare, a position in a loop may stand for another item. A new token must replace the stored one.
+  const isSame = entry.hasEffect || !(isInLoop(step) || entry.hasToken);
+  if (step.state !== "completed" && entry.state === "completed" && isSame && !retry.leftOut?.has(entry)) step.repetition = { earlier: entry, resumes };
 }

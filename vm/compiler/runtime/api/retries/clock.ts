@@ -18,6 +18,11 @@ export function hold(listener: Listener, since: number, until: number): void {
   }
 }
 
+/** Sets the clock back by the length of a timer that is due, which therefore begins again. */
+export function restart(current: Try, delay: number): void {
+  current.held += delay;
+}
+
 /** Lets the clock run again if the last backoff has ended early. */
 export function release(current: Try | undefined): void {
   if (!current || current.heldUntil <= Date.now() || current.waiting.some(request => request.listener?.wake)) return;
@@ -35,6 +40,13 @@ runtime.deadlineIn = function deadlineIn(milliseconds: number): Deadline {
   const due = timeOf(current) + milliseconds;
   return {
     hasPassed: () => timeOf(current) >= due,
-    setTimer: callback => runtime.runIn(current?.scope as Scope, () => setTimeout(callback, due - timeOf(current))),
+    setTimer(callback) {
+      const fire = (): void => {
+        // The timer has only the time that was left when the signal got its listener.
+        if (current) current.timerDelay = milliseconds;
+        callback();
+      };
+      return runtime.runIn(current?.scope as Scope, () => setTimeout(fire, due - timeOf(current)));
+    },
   };
 };

@@ -49,7 +49,7 @@ function recordedValue(current: Try, replay: Replay, source: string): unknown {
   return undefined;
 }
 
-runtime.draw = function draw(current: Try, source: string, fresh: unknown): unknown {
+runtime.draw = function draw(source: string, fresh: unknown, current: Try): unknown {
   const recorded = current.replay && recordedValue(current, current.replay, source);
   const isBytes = typeof fresh === "object";
   const drawn = (current.drawn ??= { position: 0, sources: [], values: [] });

@@ -1,7 +1,7 @@
 // Compares requests exactly, and describes them to operators. A step with one request and no failure computes no digest.
 
 import { QUOTE_MAX, digestOf, fullText, hasExpiringHeader, headersOf, lastingHeaders, quoteRequest, withText } from "../contents.ts";
-import { messageOf } from "../errors.ts";
+import { isCancellation, messageOf } from "../errors.ts";
 import type { Outgoing } from "../records.ts";
 import { scheduler } from "../tasks.ts";
 import type { Identity, Request } from "./records.ts";
@@ -67,7 +67,7 @@ export function describeRequest(request: Request): string {
 
 export function describeFailure(request: Request): string {
   const outcome = outcomeOf(request);
-  if (!outcome?.failure) return `${request.kind} has not answered in time`;
+  if (!outcome?.failure || isCancellation(outcome.value)) return `${request.kind} has not answered in time`;
   if (request.type === "http" && outcome.status !== undefined) return `${request.kind} returned status ${outcome.status}`;
   return `${request.kind}: ${messageOf(outcome.value)}`;
 }

@@ -1,7 +1,8 @@
 // The rules of `"retries": "requests"`. `docs/decisions/0127-resending-requests.md` explains the design.
 //
 // `steps` and `tries` run the function, `requests` matches what it sends, `resends` gets each request an answer, and `states`
-// records what is known about its effect. `replay`, `draws`, `credentials` and `sharing` serve only a function that runs again.
+// records what is known about its effect. `timeouts` keeps a timeout from ending the function.
+// `replay`, `draws`, `credentials` and `sharing` serve only a function that runs again.
 
 import { available } from "../rules.ts";
 import { transientRequest } from "./failures.ts";

@@ -110,7 +110,8 @@ export function deliver(listener: Listener, request: Request): void {
   else if (current) noteEnd(current, request);
   else if (!isUnseen) remove(frame.unanswered, request);
   if (failure && !current) noteElsewhere("failed", request);
-  if (failure === "bug") frame.hasRequests = true;
+  if (failure === "bug") frame.hasRequests = frame.isRejected = true;
+  if (failure === "refusal" && !current && !request.isRead) frame.refusedWrites = (frame.refusedWrites ?? 0) + request.sends;
   // The script may change its copy, and a later try must see what the receiver has said.
   if (isThrown) listener.reject(failure ? mark(value, failure, frame) : value);
   else listener.resolve(request.type === "http" && typeof (value as Message | null)?.body !== "object" ? value : copyOf(value));
@@ -127,7 +128,12 @@ function abort(listener: Listener, reason: unknown): void {
   recall(request);
   if (!current) advise(reason, "to retry after a timeout, put the request and its timer into a step");
   const isBrokenStream = (reason as Message | undefined)?.passing === true;
-  if (!current || isBrokenStream || current.timerFiredAt === Date.now()) return miss(listener, request);
+  if (!current || isBrokenStream || current.timerFiredAt === Date.now()) {
+    miss(listener, request);
+    // An interval may be a watchdog, or may poll for a reason to stop. In the second case, the function returns.
+    if (current?.intervalFiredAt === Date.now()) remove(current.unhandled, request);
+    return;
+  }
   request.isOptional = request.isAborted = true;
   if (!request.isRead) (current.missed ??= []).push(request);
 }

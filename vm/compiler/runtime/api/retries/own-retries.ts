@@ -4,15 +4,19 @@
 // the cancelled code is still running its `finally` blocks.
 
 import { cancellation } from "../errors.ts";
+import { labelOf } from "../operator.ts";
 import { KEY_LIFETIME } from "../options.ts";
 import type { Frame } from "../records.ts";
-import { quiescence } from "../tasks.ts";
+import { quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { identify, identityOf } from "./identity.ts";
 import { remove } from "./journal.ts";
 import { attach, hasLostRace } from "./listeners.ts";
 import type { Listener, Request } from "./records.ts";
 import { pursue } from "./resends.ts";
+import { hasSucceeded, outcomeOf } from "./states.ts";
+
+const LATE_RETRY = 3_600_000;
 
 /** The earlier requests that a new one may retry. All are of its kind, and the script waits for none of them. */
 export interface Predecessors {
@@ -61,6 +65,15 @@ function findEqual({ outgoing }: Listener, candidates: Request[]): Request | und
   return equal.find(it => it.state.is !== "unsent") ?? equal[0];
 }
 
+/** Returns the write that a retry loop around several requests repeats, although only a later one has failed. */
+export function completedBeforeFailure({ current, outgoing }: Listener): Request | undefined {
+  const failed = current?.missed?.findLast(it => !it.isAborted && !it.isUnseen && (outcomeOf(it)?.failure ?? "transient") === "transient");
+  if (!failed) return undefined;
+  const { contents } = identify(outgoing);
+  const precedes = (it: Request): boolean => it.usedIn === current!.number && hasSucceeded(it) && it.answeredAt! < failed.position;
+  return current!.journal.requests.findLast(it => it.kind === outgoing.kind && precedes(it) && identityOf(it).contents === contents);
+}
+
 export function mustStayCancelled(frame: Frame, listener: Listener): boolean {
   const { current, outgoing } = listener;
   // Another try repeats the random values, and so the keys, of the cancelled one.
@@ -91,7 +104,14 @@ export function dependsOnRaces(frame: Frame, listener: Listener): boolean {
   return findGivenUp(frame, listener).some(it => it.listener) || isTakenOver(listener);
 }
 
+/** A loop may also mean to make an equal write at long intervals. Losing one of those must not be silent. */
+function reportLateRetry({ step, kind, state }: Request): void {
+  if (state.is !== "unknown" || Date.now() - state.since < LATE_RETRY) return;
+  scheduler("report", "ambiguous", labelOf(step), `${kind} was taken for the retry of an equal write, over an hour after that had failed`);
+}
+
 export async function continueOwnRetry(listener: Listener, request: Request): Promise<void> {
+  if (!listener.current) reportLateRetry(request);
   for (const owner of [listener.current, listener.outlived]) {
     remove(owner?.missed, request);
     remove(owner?.cancelled, request);

@@ -40,7 +40,7 @@ export interface Journal {
   hasEqualWrites?: boolean;
 }
 
-/** One run of a step's function. `vm/src/tasks/turn/tries.rs` uses `held`, `heldUntil`, `timerFiredAt` and `drawsLeft`. */
+/** One run of a step's function. `vm/src/tasks/turn/tries.rs` uses its clock, the facts about its timers, and `drawsLeft`. */
 export interface Try {
   step: Step;
   journal: Journal;
@@ -56,7 +56,10 @@ export interface Try {
   /** The time for which its clock has stood still, or will have at `heldUntil`. */
   held: number;
   heldUntil: number;
+  /** When one of its timers has last fired, and the length of that timer. */
   timerFiredAt?: number;
+  timerDelay?: number;
+  intervalFiredAt?: number;
   /** The values that it has drawn since its last request or inner step, and the room for more. */
   drawn?: Draws;
   drawsLeft: number;
@@ -188,6 +191,8 @@ export interface Listener extends PromiseWithResolvers<unknown> {
   isDetached?: boolean;
   /** If its write may be stray, how often a step had given up before that began. */
   earlierOrphanings?: number;
+  /** The backoff after a timeout, which begins while the attempt is still open. */
+  pause?: Promise<void>;
   /** Ends its backoff. */
   wake?: () => void;
 }

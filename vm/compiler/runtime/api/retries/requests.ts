@@ -12,7 +12,7 @@ import { forgetPooled, hasForeignNonce, replan, takeDraws } from "./draws.ts";
 import { describeFailure, describeRequest, identityOf } from "./identity.ts";
 import { addRequest, newRequest, remove } from "./journal.ts";
 import { attach, cutOff, endTry, newListener } from "./listeners.ts";
-import { continueOwnRetry, dependsOnRaces, mayHavePredecessors, mustStayCancelled, predecessorsOf } from "./own-retries.ts";
+import { completedBeforeFailure, continueOwnRetry, dependsOnRaces, mayHavePredecessors, mustStayCancelled, predecessorsOf } from "./own-retries.ts";
 import type { Predecessors } from "./own-retries.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
 import { awaitPosition, conflictOf, substituteOf, takeEqual } from "./replay.ts";
@@ -74,6 +74,8 @@ function checkNewWrite(listener: Listener, { givenUp, cancelled }: Predecessors)
     endTry(current!, "failure", describeFailure(unsettled));
     return undefined;
   }
+  const completed = completedBeforeFailure(listener);
+  if (completed) return { earlier: completed, advice: "remove the retry loop, because the step resends its requests, or give each write a step of its own" };
   for (const failed of current?.missed ?? []) failed.isPassedOver = true;
   if (current?.replay) {
     const earlier = conflictOf(current, current.replay, outgoing);

@@ -85,7 +85,7 @@ export function askBeforeSending(listener: Listener, request: Request, reason: s
   return awaitDecision(listener, request, requireDecision(request.step, "E0364", `is about to send ${quote(request)}, ${reason}`), Date.now());
 }
 
-async function awaitBackoff(listener: Listener, request: Request, since: number): Promise<void> {
+export async function awaitBackoff(listener: Listener, request: Request, since: number): Promise<void> {
   const { current } = listener;
   const delay = delayOf(request.step, request, request.failures + (current?.journal.failures ?? 0));
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -96,6 +96,12 @@ async function awaitBackoff(listener: Listener, request: Request, since: number)
   // A pause or an outage of the cluster can prolong a backoff, and an abort or an operator can shorten it.
   hold(listener, since, Date.now());
   release(current);
+}
+
+/** Waits for the rest of the backoff after a timeout, unless the attempt has got a response in the meantime. */
+async function endPause(listener: Listener, request: Request, attempt: Open): Promise<void> {
+  if (!attempt.isRecalled || request.state.is === "answered") listener.wake?.();
+  await listener.pause;
 }
 
 /** A resend may wait in a queue, and must not leave it after the receiver has forgotten the key. */
@@ -187,6 +193,7 @@ export async function pursue(listener: Listener, request: Request): Promise<void
       const resumesBefore = resumes;
       runtime.linkCall(attempt.call, listener.promise);
       await (attempt.before.is === "unknown" ? awaitResend(request, attempt, attempt.before.since) : attempt.end);
+      if (listener.pause) await endPause(listener, request, attempt);
       const wait = listener.isDetached ? undefined : afterAttempt(listener, request, attempt, resumesBefore !== resumes);
       if (!wait) continue;
       hasWaited = true;
@@ -194,6 +201,7 @@ export async function pursue(listener: Listener, request: Request): Promise<void
     }
   } catch (error) {
     cutOff(listener, error);
+  } finally {
+    if (hasWaited || listener.pause) scheduler("endRetries");
   }
-  if (hasWaited) scheduler("endRetries");
 }

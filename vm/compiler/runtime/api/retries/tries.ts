@@ -18,9 +18,12 @@ import { CHANGED_ADVICE } from "./requests.ts";
 import { countText, isDeclined, pursue } from "./resends.ts";
 import { QUEUE_ADVICE, addStray, noteInterruption, noteRetry } from "./sharing.ts";
 import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
+import { withdrawTimeout } from "./timeouts.ts";
 
 /** The most tries that follow each other without counting as failures. */
 const RESTARTS_MAX = 16;
+/** A running step keeps the options with which it began. */
+const GIVE_UP_ADVICE = "; to let the script handle the failure, resume this run with `--fail REASON`, and add `otherwise` for later ones";
 
 function callFunction(current: Try): Promise<Ending> {
   const { step, journal } = current;
@@ -142,7 +145,7 @@ function abandonTry(current: Try): void {
 /** Suspends the run until an operator lets the step try again, or ends it. Returns the step's result if the operator gives it. */
 async function awaitResume({ step, journal }: Try, request: Request | undefined, error: unknown): Promise<[unknown] | undefined> {
   const reason = request && outcomeOf(request)?.failure ? describeFailure(request) : messageOf(error) + (request ? `, and waits for ${request.kind}` : "");
-  const advice = step.isUndo || (request && isDeclined(request)) ? "" : "; to give up instead of waiting for a resume, add `otherwise`";
+  const advice = step.isUndo || (request && isDeclined(request)) ? "" : GIVE_UP_ADVICE;
   const decision = await suspend(step, "E0361", `has failed ${countText(journal.failures)}: ${reason}${advice}`);
   journal.failures = 0;
   if (!decision) return undefined;
@@ -227,6 +230,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       }
       scheduler("endTask", current.scope, error);
       const verdict = judgeEnding(current, ending, error);
+      if (verdict === "transient" && ending.by !== "failure") withdrawTimeout(current);
       restarts = verdict === "restart" ? restarts + 1 : 0;
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];

@@ -7,6 +7,7 @@ use crate::tasks::table::Handler;
 use crate::tasks::turn::Scheduler;
 use js::data::Data;
 use js::data::value::HeapId;
+use js::image::layout::wait;
 
 /// Describes a request without its query or its arguments, which may be large or private.
 fn describe(target: &str, message: &Data) -> String {
@@ -47,7 +48,7 @@ impl Scheduler<'_, '_> {
     /// Reports the methods that are running when `run` ends. If undos follow, their cancellation reports its requests.
     pub(crate) fn report_cut_off_methods(&mut self, must_undo: bool) {
         if self.accounts_for_methods() && self.setting.class.is_some() && !must_undo {
-            self.report_background_requests();
+            self.report_background_work();
         }
         for method in self.running_methods() {
             let mut facts =
@@ -59,15 +60,17 @@ impl Scheduler<'_, '_> {
         }
     }
 
-    /// Reports the requests that finished methods have begun without awaiting them.
-    fn report_background_requests(&mut self) {
+    /// Reports the requests and sleeps that finished methods have begun without awaiting them.
+    fn report_background_work(&mut self) {
         let table = &self.changes.table;
         let calls = table
             .calls
             .iter()
             .filter(|call| call.request.is_some() || call.is_child)
             .map(|call| call.promise);
-        let promises = calls.chain(self.backoffs().into_iter().map(|(sleep, _)| sleep));
+        // These include the backoffs.
+        let sleeps = table.waits.iter().filter(|it| it.kind == wait::SLEEP);
+        let promises = calls.chain(sleeps.map(|it| it.promise));
         let methods = promises.filter_map(|promise| self.handler_of(self.scope_of(promise)));
         let mut finished: Vec<HeapId> = methods
             .filter(|method| table.handlers.iter().all(|it| it.scope != *method))
@@ -75,14 +78,13 @@ impl Scheduler<'_, '_> {
         finished.sort_unstable_by_key(|method| method.index());
         finished.dedup();
         for method in finished {
-            let detail = format!(
-                "`run` ended during work that a method had not awaited; {}",
-                self.end_requests(method).join("; ")
-            );
+            let mut facts =
+                vec!["`run` ended during work that a method had not awaited".to_owned()];
+            facts.extend(self.end_requests(method));
             self.report(Unresolved::new(
                 UnresolvedKind::CutOff,
                 "background work".to_owned(),
-                detail,
+                facts.join("; "),
             ));
         }
     }

@@ -4,6 +4,7 @@
 mod called_bugs;
 mod cut_off;
 mod deletion;
+mod fields;
 mod progress;
 
 use super::Scheduler;
@@ -20,6 +21,8 @@ pub(super) struct MethodChanges {
     pub(super) earlier_progress: Option<Data>,
     /// Whether that method has called `keepChanges`.
     pub(super) keeps_changes: bool,
+    /// Whether the turn runs the function of a step that had completed before its method became a dead letter.
+    pub(super) repeats_step: bool,
 }
 
 impl Scheduler<'_, '_> {

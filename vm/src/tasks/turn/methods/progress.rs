@@ -9,8 +9,8 @@ use crate::tasks::turn::Scheduler;
 use js::data::Data;
 use js::data::value::{HeapId, Value};
 use js::error::Trap;
+use js::image::Intrinsic;
 use js::image::layout::scope;
-use js::image::{Attributes, Intrinsic};
 use js::machine::standard::Completion;
 
 fn progress_in(body: &Data, cause: Cause) -> Data {
@@ -32,6 +32,20 @@ impl<'p> Scheduler<'_, 'p> {
         };
         self.changes.methods.earlier_progress = Some(progress);
         message
+    }
+
+    /// Returns whether the running code belongs to a method without a caller.
+    pub(crate) fn is_in_one_way_method(&self) -> bool {
+        let is_new = self.changes.methods.earlier_progress.is_some();
+        let messages = &self.ledger().messages;
+        if !is_new && messages.is_empty() {
+            return false;
+        }
+        self.handler_of(self.machine.state.scope)
+            .is_some_and(|method| {
+                (is_new && self.changes.new_handler == Some(method))
+                    || messages.iter().any(|(scope, _)| *scope == method)
+            })
     }
 
     /// Implements the operation `earlierProgress`.
@@ -92,15 +106,6 @@ impl<'p> Scheduler<'_, 'p> {
                 .get(Intrinsic::Runtime.id(), "handleAgain")?
                 .is_function();
         Ok(if is_retry { "handleAgain" } else { "handle" })
-    }
-
-    /// Implements the operation `fields`.
-    pub(crate) fn field_values(&mut self) -> Completion<'p> {
-        let fields = self.machine.node(self.changes.root).properties.iter();
-        let fields = fields.filter(|it| !it.attributes().has(Attributes::ACCESSOR));
-        let values: Vec<_> = fields.map(|it| it.value.clone()).collect();
-        self.machine.spend(values.len() as u64)?;
-        self.machine.array_of(values).map(Value::Node)
     }
 
     /// Implements the operation `sizeOf`.

@@ -56,7 +56,7 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
         let message = "this `catch` sees a transient failure only after the request's last attempt, in about 15 hours";
         let lint = Diagnostic::lint(codes::LATE_CATCH, catch.keyword.into(), message)
             .with_related(step.callee.span().into(), "this step resends the request")
-            .with_hint("give the step a limit, such as `{ retry: { attempts: 3 } }`");
+            .with_hint("give the step a limit and a fallback, such as `{ retry: { attempts: 3 }, otherwise: () => null }`");
         takes_transient_failures(script, catch.handler).then_some(lint)
     });
     lints.collect()
