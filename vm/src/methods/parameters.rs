@@ -16,7 +16,14 @@ pub(super) struct Parameter {
     /// `cents`, `...items`, or the keys of a pattern, as in `{id, cents}`.
     pub(super) name: String,
     pub(super) need: Need,
+    /// Its type, if the annotation or the default shows one of [`PRIMITIVES`].
+    primitive: Option<&'static str>,
 }
+
+const PRIMITIVES: [&str; 4] = ["bigint", "boolean", "number", "string"];
+
+/// The parts of names that unrelated parameters often share.
+const COMMON_PARTS: [&str; 4] = ["id", "ids", "key", "name"];
 
 fn is_letter(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '$')
@@ -26,11 +33,12 @@ impl Parameter {
     /// Returns the shortest text from which [`read`] gets it back.
     pub(super) fn text(&self) -> String {
         let mark = match self.need {
+            Need::Optional if self.primitive.is_some() => "?:",
             Need::Optional => "?",
             Need::Required => ":",
             Need::Unknown => "",
         };
-        format!("{}{mark}", self.name)
+        format!("{}{mark}{}", self.name, self.primitive.unwrap_or_default())
     }
 
     /// A leading underscore only marks a parameter as unused.
@@ -60,10 +68,16 @@ impl Parameter {
         parts.map(str::to_owned).collect()
     }
 
-    /// Counts the parts that two names have in common.
+    /// Counts the parts that two names have in common. `userId` resembles `id`, but not `couponId`.
     pub(super) fn likeness(&self, other: &Parameter) -> usize {
         let others = other.parts();
-        self.parts().iter().filter(|it| others.contains(it)).count()
+        let mut parts = self.parts();
+        let shorter = parts.len().min(others.len());
+        parts.retain(|it| others.contains(it));
+        if parts.len() < shorter {
+            parts.retain(|it| !COMMON_PARTS.contains(&it.as_str()));
+        }
+        parts.len()
     }
 
     /// Returns `{` for a pattern, and `.` for a rest parameter.
@@ -71,9 +85,12 @@ impl Parameter {
         self.name.chars().next().filter(|first| !is_letter(*first))
     }
 
-    /// The keys of a pattern are part of the argument, so they cannot be renamed.
+    /// The keys of a pattern are part of the argument, so they cannot be renamed. A rename keeps the type.
     pub(super) fn can_rename(&self, old: &Parameter) -> bool {
-        self.form() == old.form() && self.form() != Some('{')
+        let types = self.primitive.zip(old.primitive);
+        self.form() == old.form()
+            && self.form() != Some('{')
+            && types.is_none_or(|(new, old)| new == old)
     }
 
     fn has_words_of(&self, other: &Parameter) -> bool {
@@ -168,6 +185,19 @@ fn groups(tokens: Vec<&str>) -> Vec<Group<'_>> {
     groups
 }
 
+fn primitive(parts: &[Group<'_>]) -> Option<&'static str> {
+    let start = parts.iter().position(|it| matches!(it.0, ":" | "="))?;
+    match &parts[start..] {
+        [(":", _), (name, _)] | [(":", _), (name, _), ("=", _), ..] => {
+            PRIMITIVES.into_iter().find(|it| it == name)
+        }
+        [("=", _), ("true" | "false", _)] => Some("boolean"),
+        [("=", _), (value, _)] if value.starts_with(['"', '\'', '`']) => Some("string"),
+        [("=", _), (value, _)] if value.bytes().all(|it| it.is_ascii_digit()) => Some("number"),
+        _ => None,
+    }
+}
+
 fn parameter(parts: &[Group<'_>]) -> Option<Parameter> {
     let name = match parts {
         [] | [("this", _), ..] => return None,
@@ -193,7 +223,11 @@ fn parameter(parts: &[Group<'_>]) -> Option<Parameter> {
     } else {
         Need::Unknown
     };
-    Some(Parameter { name, need })
+    Some(Parameter {
+        name,
+        need,
+        primitive: primitive(parts),
+    })
 }
 
 pub(super) fn read(source: &str) -> Vec<Parameter> {

@@ -196,10 +196,17 @@ impl Signature {
                 it.likeness(old) > successor.likeness(old)
                     && !self.parameters.iter().any(|known| it.continues(known))
             });
-            if has_closer_name || !successor.can_rename(old) {
+            // An inserted parameter needs a default, which a rename has no reason to add.
+            let looks_inserted = new.count() > self.count()
+                && successor.need == Need::Optional
+                && old.need != Need::Optional;
+            if has_closer_name || looks_inserted || !successor.can_rename(old) {
                 return false;
             }
             is_renamed = true;
+        }
+        if is_renamed && self.has_shifted(new, count) {
+            return false;
         }
         // Beside a new name, a longer or shorter list may hide an insertion or a removal at any position.
         let removed = self.parameters.iter().skip(new.count());
@@ -209,6 +216,16 @@ impl Signature {
             && (self.used(count) > new.count()
                 || removed.chain(added).any(|it| it.need != Need::Optional));
         !is_ambiguous && self.omitted(new, count).all(|need| need != Need::Required)
+    }
+
+    /// Returns whether a parameter after the first `count` has another position in `new`. That shows an insertion or a
+    /// removal before it, even to a call that omits its argument.
+    fn has_shifted(&self, new: &Signature, count: usize) -> bool {
+        let mut later = self.parameters.iter().enumerate().skip(count);
+        later.any(|(at, old)| {
+            let position = new.parameters.iter().position(|it| it.continues(old));
+            position.is_some_and(|position| position != at)
+        })
     }
 
     /// Returns for each parameter of `new` the position of the one with its name, unless that needs a guess.

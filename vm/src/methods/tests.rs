@@ -47,7 +47,11 @@ fn parameters_are_read_from_any_source_and_from_their_stored_form() {
         ),
         (
             "@log.all('(') @bound f(a = ',)', b = /[,(]/, c = 1 < 2, d = 2 > 1) {}",
-            "f(a?,b?,c?,d?)",
+            "f(a?:string,b?,c?,d?)",
+        ),
+        (
+            "f(a: number, b: number[], c?: string, d = 1, e: boolean = g()) {}",
+            "f(a:number,b:,c?:string,d?:number,e?:boolean)",
         ),
         (
             "f({ id, cents: c = 1, ...more }: { id?: 1 }, größe) {}",
@@ -87,6 +91,16 @@ fn only_changes_that_keep_the_meaning_of_the_arguments_need_no_decision() {
         ("f(a, b) -> f(x, y) -> f(y, x)", 2, "stops"),
         ("f(a, b) -> f(b, a) -> f(x, y)", 2, "stops"),
         ("f(a) -> g(a)", 1, "stops"),
+        ("f(a?, note?) -> f(fee?, cents?, note?)", 1, "stops"),
+        ("f(a) -> f(fee = 0, cents = 0)", 1, "stops"),
+        (
+            "f(a: number, b: string) -> f(x: string, y: number)",
+            2,
+            "stops",
+        ),
+        ("f(a: number, b: string) -> f(x: number, y: Text)", 2, "f"),
+        ("f(userId) -> f(customer, couponId?)", 1, "f"),
+        ("f(id?) -> f(tenant?, userId?)", 1, "stops"),
     ] {
         assert_eq!(outcome(versions, count, ""), expected, "{versions}");
     }
