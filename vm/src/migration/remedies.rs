@@ -152,7 +152,7 @@ pub fn source_remedy(blocker: &Blocker) -> &'static str {
     match blocker {
         Blocker::Lost(_) => {
             "if it was renamed, add the option `formerly: { NEW: \"OLD\" }`; to drop it, raise `version` and add `migrate`, \
-             which must delete it from any nested object"
+             which must delete it from any nested object, and must not repeat an earlier conversion"
         }
         Blocker::Field(_) => {
             "give the field an initializer instead, or raise the option `version`, and set the field in `migrate`"

@@ -12,6 +12,15 @@ fn actor(script: &str) -> String {
     )
 }
 
+/// Completes a workflow with a loop. The text before `@@` precedes the loop.
+fn endless(script: &str) -> String {
+    let (before, body) = script.split_once("@@").unwrap();
+    format!(
+        "import {{ sleep, state, upgrade, workflow }} from 'troupe';
+        export const W = workflow(async () => {{ {before}; for (;;) {{ await upgrade(); {body}; await sleep(1) }} }});"
+    )
+}
+
 /// Starts on `later`, rolls back to `earlier`, and deploys `fixed` if the inputs get that far.
 #[track_caller]
 fn round_trip([later, earlier, fixed]: [&str; 3], inputs: &str, expected: &str) {
@@ -101,6 +110,35 @@ fn migrate_gets_only_versions_for_which_it_was_written() {
         [EUROS, third, "", "add(2) | state", "{euros:20}"],
         [third, "euros = 0 %% version: 2, migrate: (old, from) => from === 1 ? { euros: 1 } : old", "", "|", "stays: no `revert` to version 2"],
         [third, "euros = 0 %% version: 2, migrate: (old, from) => from === 3 ? { euros: 1 } : old", "", "| state", "{euros:1}"],
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_earlier_migrate_does_not_convert_again() {
+    let at = |version: u32, migrate: &str| format!("cents = 5; all = [1] %% version: {version}, migrate: {migrate}");
+    for (migrate, expected) in [
+        ("old => ({ cents: old.euros * 100 })", "stays: would convert the field `cents` again"),
+        ("(old, from) => { old.all[0] *= 100; return old }", "stays: would convert the field `all` again"),
+        ("old => ({ cents: old.cents ?? old.euros * 100, all: [...old.all] })", "{cents:5,all:[1]}"),
+    ] {
+        check(actor, &[[&at(2, migrate), &at(3, migrate), "", "| state", expected]]);
+    }
+    check(actor, &[["cents = 5; all = [1]", &at(2, "old => ({ cents: old.euros * 100 })"), "", "|", "stays: NaN"]]);
+    let state = |version: u32| format!("const due = state({{ n: 1 }}, {{ version: {version}, migrate: old => ({{ n: old.n * 100 }}) }}) @@ due.n++");
+    check(endless, &[[&state(2), &state(3), "", "|", "stays: would convert the state `due` again"]]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_conversion_drops_no_field_that_may_have_been_renamed() {
+    let old = "points = 0; add(n) { return this.points += n }";
+    let new = "bonus = 0 %% version: 2, migrate: old => ({})";
+    check(actor, &[
+        [old, new, "", "add(7) |", "stays: drops the field `points`"],
+        [old, &format!("{new}, formerly: {{ bonus: 'points' }}"), "", "add(7) | state", "{bonus:7}"],
+        [old, &new.replace("{}", "{ bonus: 0 }"), "", "add(7) | state", "{bonus:0}"],
+        [old, &new.replace("= 0", "= 'none'"), "", "add(7) | state", "{bonus:none}"],
     ]);
 }
 

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use super::conversion::ConversionCheck;
 use super::fresh::{Fragments, MigrationHost};
 use super::plan::{BRAND, ClassMove, Converter, Field, FrameMove, Source, TaskPlan};
 use super::relink::{Heap, Instance, missing_capture};
@@ -99,6 +100,7 @@ pub(super) fn complete(
     heap: &mut Heap<'_>,
     core: &RunCore,
     replayed: Option<Replayed<'_>>,
+    check: Option<&ConversionCheck<'_>>,
     context: &TurnContext<'_>,
 ) -> Result<Used, Blocker> {
     let image = std::mem::take(&mut heap.image);
@@ -131,7 +133,7 @@ pub(super) fn complete(
             addresses,
             fragments: &fragments,
         };
-        match completer.run(heap) {
+        match completer.run(heap, check) {
             Ok(()) => {
                 let mut roots = heap.table.roots();
                 roots.push(&mut heap.root);
@@ -145,23 +147,25 @@ pub(super) fn complete(
                 })
             }
             Err(Failure::Blocker(blocker)) => Err(blocker),
-            Err(Failure::Trap(trap)) => {
-                let error = machine.script_error(trap);
-                let at = error
-                    .stack
-                    .first()
-                    .map(|frame| format!(" at {}:{}", frame.file, frame.line));
-                Err(Blocker::Failed(format!(
-                    "{}: {}{}",
-                    error.code,
-                    error.message,
-                    at.unwrap_or_default()
-                )))
-            }
+            Err(Failure::Trap(trap)) => Err(describe_trap(&mut machine, trap)),
         }
     };
     new.program.pool.give_back(memory);
     result
+}
+
+fn describe_trap(machine: &mut Machine<'_>, trap: Trap) -> Blocker {
+    let error = machine.script_error(trap);
+    let at = error
+        .stack
+        .first()
+        .map(|frame| format!(" at {}:{}", frame.file, frame.line));
+    Blocker::Failed(format!(
+        "{}: {}{}",
+        error.code,
+        error.message,
+        at.unwrap_or_default()
+    ))
 }
 
 struct Completer<'a, 'p> {
@@ -178,7 +182,11 @@ struct Completer<'a, 'p> {
 }
 
 impl<'p> Completer<'_, 'p> {
-    fn run(&mut self, heap: &mut Heap<'_>) -> Result<(), Failure> {
+    fn run(
+        &mut self,
+        heap: &mut Heap<'_>,
+        check: Option<&ConversionCheck<'_>>,
+    ) -> Result<(), Failure> {
         // The worker's function comes first, because the closures of other calls may need its new variables.
         let (main, others): (Vec<_>, Vec<_>) = heap
             .frames
@@ -215,7 +223,8 @@ impl<'p> Completer<'_, 'p> {
                     "the constructor has returned an object of another class".to_owned(),
                 )
             };
-            self.convert_instance(converted.first().ok_or_else(unknown)?, migrate, version)?;
+            let instance = converted.first().ok_or_else(unknown)?;
+            self.convert_checked(instance, migrate, version, check)?;
         }
         for (object, blocker) in self.check_repairs(&unfit)? {
             *self.machine.node_mut(object) = heap.placeholder(blocker);
@@ -514,17 +523,34 @@ impl<'p> Completer<'_, 'p> {
         self.machine.allocate(old)
     }
 
+    fn convert_checked(
+        &mut self,
+        instance: &Instance<'_>,
+        migrate: HeapId,
+        version: u32,
+        check: Option<&ConversionCheck<'_>>,
+    ) -> Result<(), Failure> {
+        let Some(check) = check else {
+            return self.convert_instance(instance, migrate, version).map(drop);
+        };
+        let kept = check.observe(self.machine, instance);
+        let initialised = self.convert_instance(instance, migrate, version)?;
+        check.check_kept(self.machine, instance, &kept)?;
+        Ok(check.check_dropped(self.machine, instance, &initialised)?)
+    }
+
     /// Converts the worker's object. `migrate` gets and returns its fields, the private ones under names such as `#id`.
-    fn convert_instance(
+    /// Returns the fields that had to be initialised.
+    fn convert_instance<'c>(
         &mut self,
         Instance {
             object,
             class,
             removed,
-        }: &Instance<'_>,
+        }: &Instance<'c>,
         migrate: HeapId,
         version: u32,
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<&'c Field>, Failure> {
         let private = || class.private_fields();
         let mut removed = removed.to_vec();
         removed.retain(|(name, _)| {
@@ -546,6 +572,7 @@ impl<'p> Completer<'_, 'p> {
                 )?,
             }
         }
+        let mut initialised = Vec::new();
         // A field that the result omits keeps its value, or is initialised if it is new.
         for field in &class.fields {
             let name = Key::from(field.renames.as_deref().unwrap_or(&field.name));
@@ -565,10 +592,13 @@ impl<'p> Completer<'_, 'p> {
                     ))
                     .into());
                 }
-                None => self.add_field(*object, field)?,
+                None => {
+                    self.add_field(*object, field)?;
+                    initialised.push(field);
+                }
             }
         }
-        Ok(())
+        Ok(initialised)
     }
 
     /// Converts a state in place, because variables and closures refer to its object.

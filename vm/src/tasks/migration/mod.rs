@@ -15,7 +15,9 @@ mod captures;
 mod check;
 mod classes;
 mod complete;
+mod conversion;
 mod digests;
+mod fingerprint;
 mod flow;
 mod frames;
 mod fresh;
@@ -46,6 +48,7 @@ use crate::protocol::migration::{AcceptedRisks, Blocker, Difference, ManualPair,
 use crate::protocol::{RunCore, TurnContext, Used};
 use crate::tasks::Tasks;
 use bodies::Renames;
+use conversion::ConversionCheck;
 use frames::FramePlanner;
 use functions::Outline;
 use js::data::value::HeapId;
@@ -273,7 +276,16 @@ pub(crate) fn migrate(
     let units = Unit::of(old).zip(Unit::of(new)).ok_or_else(foreign_plan)?;
     handlers::check_concurrency(tasks, definition)?;
     let mut heap = reversal::relink(sides, units, plan, tasks, context)?;
-    let mut used = complete::complete(units.1, plan, &mut heap, core, replayed, context)?;
+    let check = ConversionCheck::of(sides, units, plan, context);
+    let mut used = complete::complete(
+        units.1,
+        plan,
+        &mut heap,
+        core,
+        replayed,
+        check.as_ref(),
+        context,
+    )?;
     let fields = reversal::finish(sides, units, &mut heap);
     used.instructions += heap.instructions;
     heap.collect(units.1)?;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::bodies::{token, variable_at};
-use super::matching::{converts_from, unknown_version};
+use super::matching::{
+    converts_from, is_same_code, repeated_conversion, takes_version, unknown_version,
+};
 use super::plan::{Converter, StateMove};
 use super::script::Script;
 use super::terms::{Kind, Term};
@@ -176,17 +178,29 @@ fn change(
     };
     let converter = converter(script, migrate)
         .ok_or_else(|| unsupported("has a `migrate` function that uses local variables"))?;
-    let function = match converter {
-        Converter::Function(function) => Some(function),
-        Converter::Node(id) => script.unit.function_of(id),
-    };
     if script.unit.program.edition().has_workflows()
         && !accepted.shape
-        && function.is_some_and(|it| !converts_from(script.unit, it, was, is))
+        && let Some(function) = migrate_function(script, new)
     {
-        return Err(unknown_version(&state, was, is));
+        if !converts_from(script.unit, function, was, is) {
+            return Err(unknown_version(&state, was, is));
+        }
+        let is_repeated = !takes_version(script.unit, function)
+            && migrate_function(old_script, old).is_some_and(|former| {
+                is_same_code([old_script.unit, script.unit], [former, function])
+            });
+        if is_repeated {
+            return Err(repeated_conversion(&state, was));
+        }
     }
     Ok(Some((is, Some(converter))))
+}
+
+fn migrate_function(script: &Script<'_>, state: &Declaration<'_>) -> Option<u32> {
+    match converter(script, state.options?.property("migrate")?)? {
+        Converter::Function(function) => Some(function),
+        Converter::Node(id) => script.unit.function_of(id),
+    }
 }
 
 fn converter(script: &Script<'_>, function: &Term) -> Option<Converter> {

@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 
 pub(super) use declarations::Declarations;
 pub(super) use locals::renamed_locals;
-pub(super) use versions::{converts_from, unknown_version};
+pub(super) use versions::{
+    converts_from, is_same_code, repeated_conversion, takes_version, unknown_version,
+};
 
 /// Returns the old and new items whose key occurs once on each side.
 fn unique_pairs<K: Ord, T: Copy>(sides: [Vec<(K, T)>; 2]) -> Vec<(T, T)> {

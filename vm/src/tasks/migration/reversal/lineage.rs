@@ -47,7 +47,10 @@ pub(super) fn version(worker: &WorkerDefinition) -> u32 {
 }
 
 /// Returns the source text of a class's `migrate` function.
-pub(super) fn migrate_text<'a>(unit: Unit<'a>, worker: &WorkerDefinition) -> Option<&'a str> {
+pub(in super::super) fn migrate_text<'a>(
+    unit: Unit<'a>,
+    worker: &WorkerDefinition,
+) -> Option<&'a str> {
     let (function, _) = unit.function(unit.function_of(unit.roots(worker).1?)?)?;
     let (source, first) = unit.code.sources.file_at(function.span.start)?;
     let end = function.span.end.checked_sub(first)?;

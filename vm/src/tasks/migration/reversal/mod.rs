@@ -26,6 +26,8 @@ use graph::Graph;
 
 pub(crate) use aside::aside_changes;
 pub(super) use aside::{check_return, returning};
+pub(super) use lineage::migrate_text;
+pub(super) use origins::Mentions;
 pub(super) use planner::plan;
 pub(super) use variables::{plan_variables, returning_variable};
 

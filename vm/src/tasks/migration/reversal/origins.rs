@@ -13,13 +13,14 @@ use js::image::{Intrinsic, Key, Slot};
 
 /// The properties that a `migrate` function and its helpers name.
 #[derive(Default)]
-pub(super) struct Mentions {
-    pub(super) read: BTreeSet<String>,
+pub(in super::super) struct Mentions {
+    pub(in super::super) read: BTreeSet<String>,
+    pub(in super::super) deleted: BTreeSet<String>,
     written: BTreeSet<String>,
 }
 
 impl Mentions {
-    pub(super) fn of(unit: Unit<'_>, worker: &WorkerDefinition) -> Mentions {
+    pub(in super::super) fn of(unit: Unit<'_>, worker: &WorkerDefinition) -> Mentions {
         let mut mentions = Mentions::default();
         let mut open = Vec::from_iter(unit.roots(worker).1.and_then(|id| unit.function_of(id)));
         let mut seen = BTreeSet::new();
@@ -54,6 +55,9 @@ impl Mentions {
             Instruction::SetProperty(name) | Instruction::DefineProperty(name) => {
                 self.written.insert(key(unit.code, name));
             }
+            Instruction::DeleteProperty(name) => {
+                self.deleted.insert(key(unit.code, name));
+            }
             Instruction::ObjectLiteral(at) => {
                 let names = unit.code.templates.get(at as usize)?.iter();
                 self.written.extend(names.map(|name| key(unit.code, *name)));
@@ -63,7 +67,7 @@ impl Mentions {
         None
     }
 
-    pub(super) fn contains(&self, name: &str) -> bool {
+    pub(in super::super) fn contains(&self, name: &str) -> bool {
         self.read.contains(name) || self.written.contains(name)
     }
 }
