@@ -159,4 +159,12 @@ fn a_value_that_may_be_stale_needs_a_decision() {
 #[rustfmt::skip]
 fn a_corrected_initial_value_replaces_the_one_that_was_rolled_back() {
     round_trip(["euros = 0; fee = 500", EUROS, "euros = 0; fee = 5"], "| | state", "(SetAside) (Discarded) {euros:0,fee:5}");
+    let priced = |price: u32| format!("euros = 0; #all = new Map([['basic', {{ n: {price} * 10 }}]]); add(n) {{ return this.#all.get('basic').n += n }}");
+    round_trip([&priced(900), EUROS, &priced(90)], "| | add(0)", "(SetAside) (Discarded) 900");
+    round_trip([&priced(900), EUROS, &priced(90)], "add(1) | | add(0)", "(SetAside) (Returned) 9001");
+    round_trip([&priced(900), EUROS, &priced(900)], "| | add(0)", "(SetAside) (Returned) 9000");
+    let looping = |price: u32| format!("const prices = {{ basic: {price} }} @@ console.log(prices.basic)");
+    for (price, expected) in [(900, "(SetAside) (Discarded)"), (9000, "(SetAside) (Returned)")] {
+        check(endless, &[[&looping(9000), &format!("@@ >>> {}", looping(price)), "back", "| |", expected]]);
+    }
 }

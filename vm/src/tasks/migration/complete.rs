@@ -382,7 +382,9 @@ impl<'p> Completer<'_, 'p> {
         let initial = self.machine.node(object).properties.get(field.key().slot());
         let initial = initial.map(|entry| entry.value.clone()).unwrap_or_default();
         reversal::check_return(self.machine, object, &field.name, &initial)?;
-        if let Some(value) = reversal::returning(self.machine, object, &field.name, &initial) {
+        if let Some(value) =
+            reversal::returning(self.machine, self.new, object, &field.name, &initial)
+        {
             self.define(object, field, value)?;
         }
         Ok(())

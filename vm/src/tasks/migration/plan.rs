@@ -64,6 +64,8 @@ pub(super) struct Revert {
 pub(super) struct AddedVariables {
     pub(super) wait: (u32, u32),
     pub(super) slots: Vec<(u16, String)>,
+    /// The initial values of those slots that are declared with a literal.
+    pub(super) literals: Vec<(u16, Data)>,
     /// The reason why a run could not move otherwise.
     pub(super) blocker: Blocker,
 }

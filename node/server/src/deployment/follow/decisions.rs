@@ -102,7 +102,7 @@ impl Deployment {
             for variable in variables.iter().filter(|it| mentions(program, it)) {
                 warnings.push(format!(
                     "runs of {} have a value of `{variable}` that a rollback has set aside; if this code declares it, \
-                     that value replaces the initial one at their next `upgrade()`",
+                     that value replaces the initial one at their next `upgrade()`, unless it is an unchanged literal",
                     present.as_deref().unwrap_or(name.name())
                 ));
             }

@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
+use super::super::fingerprint::fingerprint;
+use super::super::script::Unit;
 use super::graph::{Graph, holder_key, holder_of};
 use crate::protocol::migration::{Blocker, Difference, DifferenceKind};
 use crate::tasks::Tasks;
@@ -141,13 +143,22 @@ pub(in super::super) fn check_return(
 /// Returns the value that replaces the `initial` one of a new field or variable.
 pub(in super::super) fn returning(
     machine: &mut Machine<'_>,
+    new: Unit<'_>,
     owner: HeapId,
     name: &str,
     initial: &Slot,
 ) -> Option<Slot> {
     let entry = offered(machine, owner, name, initial)?;
     let value = machine.node(entry).slot(VALUE).clone();
-    if Standing::of(machine.node(entry)) != Standing::Valid && value != *initial {
+    let returns = match Standing::of(machine.node(entry)) {
+        Standing::Valid => true,
+        // Other values may refer to the object, so it stays if the initial value has not changed.
+        Standing::Initial => {
+            fingerprint(machine, new, &value) == fingerprint(machine, new, initial)
+        }
+        Standing::Doubtful => value == *initial,
+    };
+    if !returns {
         return None;
     }
     machine.node_mut(entry).word = RETURNED;

@@ -10,6 +10,7 @@ use super::super::relink::{Heap, Instance};
 use super::super::script::Unit;
 use super::aside::Standing;
 use super::graph::{Graph, holder_of};
+use super::initial::InitialFields;
 use super::lineage::version;
 use super::origins::{Initialiser, Mentions};
 use super::{aside, revert};
@@ -51,6 +52,7 @@ struct Arranger<'a> {
     new: &'a WorkerDefinition,
     root: HeapId,
     old_unit: Unit<'a>,
+    initial: &'a InitialFields,
     /// The names in the `migrate` function that runs in this move.
     migrate: Mentions,
     /// The names in the `migrate` function that this move reverts.
@@ -64,6 +66,7 @@ pub(super) fn arrange(
     [old_unit, new_unit]: [Unit<'_>; 2],
     plan: &TaskPlan,
     reversal: Option<&Reversal>,
+    initial: &InitialFields,
 ) -> Result<(), Blocker> {
     let none = Renames::new();
     let mut arranger = Arranger {
@@ -74,6 +77,7 @@ pub(super) fn arrange(
         new: sides[1].1,
         root: heap.root,
         old_unit,
+        initial,
         migrate: plan
             .conversion
             .map(|_| Mentions::of(new_unit, sides[1].1))
@@ -224,6 +228,7 @@ impl Arranger<'_> {
         match Initialiser::of(self.old_unit, self.old, name) {
             Some(it) if it.is_constant(value) => Standing::Initial,
             Some(it) if it.reads_this() && !self.undone.contains(name) => Standing::Doubtful,
+            Some(it) if !it.reads_this() && self.initial.names.contains(name) => Standing::Initial,
             _ => Standing::Valid,
         }
     }

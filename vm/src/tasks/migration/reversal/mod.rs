@@ -9,6 +9,7 @@ mod aside;
 mod dormant;
 mod fields;
 mod graph;
+mod initial;
 mod lineage;
 mod origins;
 mod planner;
@@ -23,6 +24,7 @@ use crate::protocol::TurnContext;
 use crate::protocol::migration::{Blocker, Difference};
 use crate::tasks::Tasks;
 use graph::Graph;
+use initial::InitialFields;
 
 pub(crate) use aside::aside_changes;
 pub(super) use aside::{check_return, returning};
@@ -52,11 +54,23 @@ pub(super) fn relink<'p>(
         }
         None => relink::relink((old, new), plan, tasks)?,
     };
+    let initial = reversal
+        .map(|_| InitialFields::of(old, sides[0].1, plan, tasks, context))
+        .unwrap_or_default();
+    heap.instructions += initial.instructions;
     if graph::has_holders(&heap.image) || reversal.is_some() && !heap.instances.is_empty() {
         let mut graph = Graph::of(new, &heap.image);
         dormant::note_origins(&mut graph, &heap.placeholders);
         heap.instructions += dormant::wake(&mut graph, new, sides[1].1, plan);
-        fields::arrange(&mut graph, &mut heap, sides, [old, new], plan, reversal)?;
+        fields::arrange(
+            &mut graph,
+            &mut heap,
+            sides,
+            [old, new],
+            plan,
+            reversal,
+            &initial,
+        )?;
         variables::offer(&mut graph, new, &heap.frames);
         dormant::discard_unresolved(&mut graph);
         fields::give_to_migrate(&mut graph, &heap, plan);

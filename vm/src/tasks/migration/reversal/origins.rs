@@ -9,6 +9,7 @@ use crate::program::WorkerDefinition;
 use js::bytecode::Instruction;
 use js::bytecode::standard::FileOrigin;
 use js::data::Data;
+use js::data::value::HeapId;
 use js::image::{Intrinsic, Key, Slot};
 
 /// The properties that a `migrate` function and its helpers name.
@@ -75,6 +76,8 @@ impl Mentions {
 /// The code that defines one field. It starts by loading `this`.
 pub(super) struct Initialiser<'a> {
     unit: Unit<'a>,
+    /// The function that runs it when called with the field's name.
+    pub(super) closure: HeapId,
     instructions: &'a [Instruction],
 }
 
@@ -105,7 +108,11 @@ impl<'a> Initialiser<'a> {
             let start = starts.nth(nth)?;
             let end = function.instructions.get(start.checked_sub(1)?)?.target()?;
             let instructions = function.instructions.get(start..end as usize)?;
-            Some(Initialiser { unit, instructions })
+            Some(Initialiser {
+                unit,
+                closure,
+                instructions,
+            })
         })
     }
 

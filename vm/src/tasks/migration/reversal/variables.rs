@@ -5,11 +5,12 @@ use super::super::captures::is_assigned;
 use super::super::frames::FramePlanner;
 use super::super::plan::{AddedVariables, FrameMove, FunctionMove, Reversal, Source, TaskPlan};
 use super::super::script::{Script, Unit};
-use super::aside;
+use super::aside::{self, Standing};
 use super::graph::Graph;
 use crate::protocol::migration::{AcceptedRisks, Blocker, PlanError};
 use crate::tasks::Tasks;
 use crate::tasks::table::State;
+use js::data::Data;
 use js::data::value::HeapId;
 use js::image::Slot;
 use js::image::layout::coroutine;
@@ -41,6 +42,17 @@ fn stateful(script: &Script<'_>, (function, at): (u32, u32)) -> Vec<(u16, String
     found
 }
 
+/// Returns the literal with which a variable or its `state` is declared.
+fn literal_of(script: &Script<'_>, (function, at): (u32, u32), slot: u16) -> Option<Data> {
+    let variable = variable_at(script.unit.function(function)?.1, slot, at)?;
+    let (_, term) = script.body(function).writes_to(variable).next()?;
+    let module = |variable: u32| script.constant(variable);
+    match term.arguments_of("state") {
+        Some(arguments) => arguments.first()?.literal(&module),
+        None => term.literal(&module),
+    }
+}
+
 /// Plans the calls of `upgrade()` again at which a rollback would lose a variable.
 pub(in super::super) fn plan_variables(
     plan: &mut TaskPlan,
@@ -68,8 +80,12 @@ pub(in super::super) fn plan_variables(
                 .find(|(other, _)| *other == at)
             && let Some(slots) = dropped(frames, *wait, &frame)
         {
+            let literals = slots
+                .iter()
+                .filter_map(|(slot, _)| Some((*slot, literal_of(frames.old, *wait, *slot)?)));
             added.push(AddedVariables {
                 wait: *wait,
+                literals: literals.collect(),
                 slots,
                 blocker: blocker.clone(),
             });
@@ -112,8 +128,10 @@ pub(super) fn set_aside(old: Unit<'_>, reversal: &Reversal, tasks: &mut Tasks) {
         let added = reversal
             .variables
             .iter()
-            .filter(|added| Some(added.wait) == wait);
-        for (slot, name) in added.flat_map(|added| &added.slots) {
+            .find(|added| Some(added.wait) == wait);
+        let Some(added) = added else { continue };
+        let owner = HeapId::new(index, false);
+        for (slot, name) in &added.slots {
             let value = tasks.value_of(call.slot(coroutine::REGISTERS + usize::from(*slot)));
             let state = tasks
                 .table()
@@ -122,13 +140,13 @@ pub(super) fn set_aside(old: Unit<'_>, reversal: &Reversal, tasks: &mut Tasks) {
                 .find(|state| Some(state.object) == value.as_node());
             let version = state.map_or(UNVERSIONED, |state| state.version);
             if !value.is_empty() {
-                aside::add(
-                    &mut graph,
-                    HeapId::new(index, false),
-                    name,
-                    value.clone(),
-                    version,
-                );
+                aside::add(&mut graph, owner, name, value.clone(), version);
+            }
+            let literal = added.literals.iter().find(|(other, _)| other == slot);
+            if literal.is_some_and(|(_, literal)| tasks.view(value) == *literal)
+                && let Some(entry) = aside::entry_mut(&mut graph, owner, name)
+            {
+                Standing::Initial.store(entry);
             }
         }
     }
@@ -170,7 +188,8 @@ pub(in super::super) fn returning_variable(
     states: &mut [State],
 ) -> Slot {
     let name = name_at(new, frame, slot);
-    let Some(value) = name.and_then(|name| aside::returning(machine, call, &name, &initial)) else {
+    let Some(value) = name.and_then(|name| aside::returning(machine, new, call, &name, &initial))
+    else {
         return initial;
     };
     if let Some(state) = states
