@@ -168,3 +168,17 @@ fn a_corrected_initial_value_replaces_the_one_that_was_rolled_back() {
         check(endless, &[[&looping(9000), &format!("@@ >>> {}", looping(price)), "back", "| |", expected]]);
     }
 }
+
+#[test]
+#[rustfmt::skip]
+fn a_field_whose_successor_has_changed_is_stale() {
+    let cents = "euros = 5; cents = this.euros * 100; add(n) { return this.cents += 100 * n }";
+    let converted = format!("{EUROS} %% version: 2, migrate: old => 'cents' in old ? {{ euros: old.cents / 100 }} : old");
+    let private = |script: &str| script.replace("euros", "#euros");
+    check(actor, &[
+        [cents, EUROS, "back", "add(2) |", "stays: `euros` is stale"],
+        [&private(cents), &private(EUROS), "back", "add(2) |", "stays: `#euros` is stale"],
+        [cents, EUROS, "back", "add(0) | add(1)", "(SetAside) 6"],
+        [cents, &converted, "back", "add(2) | add(1)", "8"],
+    ]);
+}

@@ -12,7 +12,7 @@ use super::aside::Standing;
 use super::graph::{Graph, holder_of};
 use super::initial::InitialFields;
 use super::lineage::version;
-use super::origins::{Initialiser, Mentions};
+use super::origins::{Initialiser, Mentions, count_accesses};
 use super::{aside, revert};
 use crate::program::WorkerDefinition;
 use crate::protocol::migration::Blocker;
@@ -52,6 +52,7 @@ struct Arranger<'a> {
     new: &'a WorkerDefinition,
     root: HeapId,
     old_unit: Unit<'a>,
+    new_unit: Unit<'a>,
     initial: &'a InitialFields,
     /// The names in the `migrate` function that runs in this move.
     migrate: Mentions,
@@ -77,6 +78,7 @@ pub(super) fn arrange(
         new: sides[1].1,
         root: heap.root,
         old_unit,
+        new_unit,
         initial,
         migrate: plan
             .conversion
@@ -93,7 +95,7 @@ pub(super) fn arrange(
         match (Reverted::of(arranger.graph, instance.object), reversal) {
             (Some(reverted), _) => {
                 arranger.apply(instance, reverted, &missing)?;
-                arranger.set_aside(instance, |_| true);
+                arranger.set_aside(instance, |_| true)?;
                 awaits_revert = false;
             }
             (None, Some(reversal)) => {
@@ -102,7 +104,7 @@ pub(super) fn arrange(
                 let is_certain = missing.is_empty() && !(is_root && plan.conversion.is_some());
                 arranger.set_aside(instance, |name| {
                     is_certain || is_root && reversal.added.contains(name)
-                });
+                })?;
             }
             (None, None) => {}
         }
@@ -310,8 +312,38 @@ impl Arranger<'_> {
         })
     }
 
+    /// Fails if an added field has taken over from one that the earlier code uses, which has therefore become stale.
+    /// It has if it was computed from that field, no longer agrees with it, and the code uses that field less.
+    fn check_takeover(&self, instance: &Instance<'_>, name: &str) -> Result<(), Blocker> {
+        if instance.object != self.root || self.initial.names.contains(name) {
+            return Ok(());
+        }
+        let initialiser = Initialiser::of(self.old_unit, self.old, name);
+        let Some(initialiser) = initialiser.filter(Initialiser::reads_this) else {
+            return Ok(());
+        };
+        for field in &instance.class.fields {
+            let source = field.renames.as_ref().unwrap_or(&field.name);
+            if initialiser.mentions(source)
+                && count_accesses(self.old_unit, source)
+                    < count_accesses(self.new_unit, &field.name)
+            {
+                return Err(Blocker::Failed(format!(
+                    "the field `{name}` has replaced `{source}` and has changed since, so `{source}` is stale; deploy \
+                     the earlier code with `version: {}` and a `migrate` that converts `{name}` back if `old` has it",
+                    version(self.old).saturating_add(1)
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Sets aside the fields that the new class has no use for and that satisfy `is_added`.
-    fn set_aside(&mut self, instance: &mut Instance<'_>, is_added: impl Fn(&str) -> bool) {
+    fn set_aside(
+        &mut self,
+        instance: &mut Instance<'_>,
+        is_added: impl Fn(&str) -> bool,
+    ) -> Result<(), Blocker> {
         for (name, value) in std::mem::take(&mut instance.removed) {
             let mut fields = instance.class.fields.iter();
             let is_used = name == BRAND
@@ -322,6 +354,7 @@ impl Arranger<'_> {
             if is_used || self.plan.accepted.lost || !is_added(name) {
                 instance.removed.push((name, value));
             } else {
+                self.check_takeover(instance, name)?;
                 let standing = self.standing(instance.object, name, &value);
                 aside::add(self.graph, instance.object, name, value, version(self.old));
                 if let Some(entry) = aside::entry_mut(self.graph, instance.object, name) {
@@ -329,5 +362,6 @@ impl Arranger<'_> {
                 }
             }
         }
+        Ok(())
     }
 }

@@ -73,6 +73,32 @@ impl Mentions {
     }
 }
 
+fn accesses(unit: Unit<'_>, instruction: Instruction, field: &str) -> bool {
+    let name = match instruction {
+        Instruction::GetProperty(name)
+        | Instruction::SetProperty(name)
+        | Instruction::GetSlotProperty { key: name, .. } => name,
+        // A method captures the private names that it uses.
+        Instruction::GetCapture { name, .. } if field.starts_with('#') => name,
+        _ => return false,
+    };
+    unit.code
+        .keys
+        .get(name as usize)
+        .is_some_and(|it| *it == *field)
+}
+
+/// Counts the places in the script that read or write a field of this name, outside initialisers.
+pub(super) fn count_accesses(unit: Unit<'_>, field: &str) -> usize {
+    let own = unit.functions().filter(|(_, (_, details))| {
+        details.origin == FileOrigin::Script && details.fields.is_empty()
+    });
+    let instructions = own.flat_map(|(_, (function, _))| &function.instructions);
+    instructions
+        .filter(|it| accesses(unit, **it, field))
+        .count()
+}
+
 /// The code that defines one field. It starts by loading `this`.
 pub(super) struct Initialiser<'a> {
     unit: Unit<'a>,
@@ -123,6 +149,13 @@ impl<'a> Initialiser<'a> {
                 other => other == *this,
             })
         })
+    }
+
+    /// Returns whether it names a field.
+    pub(super) fn mentions(&self, field: &str) -> bool {
+        self.instructions
+            .iter()
+            .any(|it| accesses(self.unit, *it, field))
     }
 
     /// Returns whether it is a primitive constant with this value.
