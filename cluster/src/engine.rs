@@ -114,6 +114,21 @@ pub trait Migration: Send {
         verdict: Option<&[u8]>,
         context: &Context<'_>,
     ) -> Result<MigratedRun, String>;
+
+    /// Returns whether it leads to earlier code.
+    fn is_reversal(&self) -> bool;
+
+    /// Returns whether it is a reversal that can only succeed with the unconverted state.
+    fn needs_unconverted(&self) -> bool;
+
+    /// Returns the `unconverted` argument for a run whose turns have changed nothing since a migration turned the snapshot
+    /// `earlier` into `converted`.
+    fn unconverted_after_reads(
+        &self,
+        run: &dyn Run,
+        converted: &[u8],
+        earlier: &[u8],
+    ) -> Option<Bytes>;
 }
 
 /// A run after migration.

@@ -54,7 +54,7 @@ pub use messages::{
     WebhookSecret, WebhookSecrets, is_open_request, message, reply, story, webhook_secrets,
 };
 pub use migration::MigrationCheck;
-pub(crate) use migration::frame_before_moves;
+pub(crate) use migration::{frame_before_moves, last_conversion};
 pub(crate) use names::{NameChanges, name_changes};
 pub use names::{WorkerContents, worker_contents};
 pub use output::{OutputItem, OutputPage, output};

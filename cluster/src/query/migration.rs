@@ -3,7 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use vm::migration::{Blocker, Checked, Checker, NoHistory, PastStep, Verdict};
+use bytes::Bytes;
+use vm::migration::{Blocker, Checked, Checker, NoHistory, PastStep, Plan, Verdict};
 use vm::{Program, TurnContext, Worker};
 
 use super::InstanceView;
@@ -22,6 +23,8 @@ const BYTES_MAX: usize = 64 << 20;
 const PAGE_ROWS: usize = 16;
 /// The number of consecutive migrations that a rollback can undo without `revert`.
 const MOVES_MAX: usize = 50;
+/// The number of steps since a conversion among which a rollback searches for it.
+const READS_MAX: usize = 256;
 
 /// Returns a run as it left `program`, if a conversion has stored that and the run has only migrated since.
 pub(crate) fn frame_before_moves(
@@ -29,7 +32,17 @@ pub(crate) fn frame_before_moves(
     record: &InstanceRecord,
     program: ProgramId,
 ) -> Result<Option<FrameRecord>, QueryError> {
-    for step in (1..=record.step).rev().take(MOVES_MAX) {
+    frame_before_moves_until(reader, record, record.step, program)
+}
+
+/// Like [`frame_before_moves`], for the migrations that end with the step `last`.
+fn frame_before_moves_until(
+    reader: &dyn StateRead,
+    record: &InstanceRecord,
+    last: u64,
+    program: ProgramId,
+) -> Result<Option<FrameRecord>, QueryError> {
+    for step in (1..=last).rev().take(MOVES_MAX) {
         let key = keys::history(record.slot, step);
         let Some(bytes) = reader.get(&key)? else {
             break;
@@ -46,6 +59,38 @@ pub(crate) fn frame_before_moves(
             if frame.run == record.run && frame.program == program {
                 return Ok(Some(frame));
             }
+        }
+    }
+    Ok(None)
+}
+
+/// The snapshots of a run around its last consecutive migrations.
+pub(crate) struct Conversion {
+    pub(crate) earlier: Bytes,
+    pub(crate) converted: Bytes,
+}
+
+/// Returns the last migrations of a run, if they are recent, began in `program`, and have converted its state.
+pub(crate) fn last_conversion(
+    reader: &dyn StateRead,
+    record: &InstanceRecord,
+    program: ProgramId,
+) -> Result<Option<Conversion>, QueryError> {
+    for step in (1..=record.step).rev().take(READS_MAX) {
+        let key = keys::history(record.slot, step);
+        let Some(bytes) = reader.get(&key)? else {
+            break;
+        };
+        let (entry, _) = keys::step(&key, &bytes)?;
+        if entry.run != record.run {
+            break;
+        }
+        if let TurnInput::Migrated { snapshot, .. } = entry.input {
+            let frame = frame_before_moves_until(reader, record, step, program)?;
+            return Ok(frame.zip(snapshot).map(|(frame, converted)| Conversion {
+                earlier: frame.snapshot,
+                converted,
+            }));
         }
     }
     Ok(None)
@@ -87,18 +132,10 @@ impl MigrationCheck<'_> {
             semantics: super::settings::semantics(self.reader)?,
         };
         let record = summary(self.reader, &view.address)?;
-        let find_frame = if checker.needs_unconverted() {
-            frame_before_moves
-        } else {
-            frame_before
+        let unconverted = match &record {
+            Some(record) => self.unconverted(checker.plan(), record, worker)?,
+            None => None,
         };
-        let frame = record
-            .as_ref()
-            .map(|record| find_frame(self.reader, record, ProgramId(self.new.hash().0)));
-        let unconverted = frame
-            .transpose()?
-            .flatten()
-            .and_then(|frame| script::run(self.new, &frame.snapshot).ok());
         let mut failure = None;
         let mut history = || {
             let record = record
@@ -127,6 +164,31 @@ impl MigrationCheck<'_> {
             instructions: 0,
         });
         failure.map_or(Ok(checked), Err)
+    }
+
+    /// Returns the run with the state that it had in the new program, if that is still exact. The shard chooses alike.
+    fn unconverted(
+        &self,
+        plan: &Plan,
+        record: &InstanceRecord,
+        worker: &Worker,
+    ) -> Result<Option<Worker>, QueryError> {
+        let to = ProgramId(self.new.hash().0);
+        let mut frame = frame_before(self.reader, record, to)?;
+        if frame.is_none() && plan.is_reversal() {
+            frame = frame_before_moves(self.reader, record, to)?;
+        }
+        if frame.is_some() || !plan.needs_unconverted() {
+            return Ok(frame.and_then(|frame| script::run(self.new, &frame.snapshot).ok()));
+        }
+        let conversion = last_conversion(self.reader, record, to)?;
+        Ok(conversion
+            .zip((self.programs)(record.program)?)
+            .and_then(|(conversion, old)| {
+                let converted = script::run(&old, &conversion.converted).ok()?;
+                let earlier = script::run(self.new, &conversion.earlier).ok()?;
+                worker.with_heap_before(&converted, &earlier)
+            }))
     }
 
     /// Returns the steps of a run from its start, or else from the oldest snapshot within the budget.

@@ -20,6 +20,24 @@ pub struct Checked {
 }
 
 impl Worker {
+    /// Returns the run with the heap of `earlier`, if its turns have changed nothing since it was `converted` from that.
+    /// All of the heap is compared, so this also holds for the state of the runtime and of modules.
+    #[must_use]
+    pub fn with_heap_before(&self, converted: &Worker, earlier: &Worker) -> Option<Worker> {
+        let now = self.tasks.as_deref()?.collected();
+        let then = converted.tasks.as_deref()?.collected();
+        let is_unchanged = converted.core.step == earlier.core.step
+            && self.tree == converted.tree
+            && !self.has_running_handler()
+            && now == then;
+        is_unchanged.then(|| {
+            let mut restored = earlier.clone();
+            restored.core = self.core.clone();
+            restored.core.definition = earlier.core.definition;
+            restored
+        })
+    }
+
     /// Returns the names of the fields and variables that a rollback has set aside.
     #[must_use]
     pub fn set_aside_names(&self) -> Vec<String> {
@@ -54,13 +72,10 @@ impl<'a> Checker<'a> {
         }
     }
 
-    /// Returns whether the plan refuses a rollback unless a run gets its unconverted state back.
+    /// Returns the plan.
     #[must_use]
-    pub fn needs_unconverted(&self) -> bool {
+    pub fn plan(&self) -> &Plan {
         self.plan
-            .tasks
-            .as_deref()
-            .is_some_and(|plan| plan.reversal.is_some() && plan.refusal.is_some())
     }
 
     /// Checks a run. `history` is called only if it must be replayed. For `unconverted`, see [`migrate`].

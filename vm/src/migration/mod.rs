@@ -202,6 +202,18 @@ impl Plan {
         })
     }
 
+    /// Returns whether it moves an async worker or a class to earlier code.
+    #[must_use]
+    pub fn is_reversal(&self) -> bool {
+        self.tasks.as_ref().is_some_and(|it| it.reversal.is_some())
+    }
+
+    /// Returns whether it refuses a rollback unless a run gets its unconverted state back.
+    #[must_use]
+    pub fn needs_unconverted(&self) -> bool {
+        self.is_reversal() && self.tasks.as_ref().is_some_and(|it| it.refusal.is_some())
+    }
+
     /// Returns the plan in a form that every node can decode under the given semantics version.
     #[must_use]
     pub fn for_semantics(mut self, semantics: Semantics) -> Plan {

@@ -199,6 +199,26 @@ impl Migration for TestedMigration {
         });
         Ok(moved)
     }
+
+    fn is_reversal(&self) -> bool {
+        self.0.is_reversal()
+    }
+
+    fn needs_unconverted(&self) -> bool {
+        self.0.needs_unconverted()
+    }
+
+    fn unconverted_after_reads(
+        &self,
+        run: &dyn Run,
+        converted: &[u8],
+        earlier: &[u8],
+    ) -> Option<Bytes> {
+        let Kind::Script(run) = &run.as_any().downcast_ref::<TestedRun>()?.kind else {
+            return None;
+        };
+        self.0.unconverted_after_reads(&**run, converted, earlier)
+    }
 }
 
 /// A run that executes its script until the test overrides its value, and then acts as a stub.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use vm::migration::{PastStep, Verdict};
 
 use super::{ScriptRun, effect, script_input};
@@ -55,6 +56,27 @@ impl Migration for ScriptMigration {
             notes: moved.fields.iter().map(ToString::to_string).collect(),
             instructions: moved.used.instructions,
         })
+    }
+
+    fn is_reversal(&self) -> bool {
+        self.plan.is_reversal()
+    }
+
+    fn needs_unconverted(&self) -> bool {
+        self.plan.needs_unconverted()
+    }
+
+    fn unconverted_after_reads(
+        &self,
+        run: &dyn Run,
+        converted: &[u8],
+        earlier: &[u8],
+    ) -> Option<Bytes> {
+        let run = run.as_any().downcast_ref::<ScriptRun>()?;
+        let converted = super::run(&run.program, converted).ok()?;
+        let earlier = super::run(&self.program, earlier).ok()?;
+        let restored = run.worker.with_heap_before(&converted, &earlier)?;
+        Some(restored.encode(&self.program).into())
     }
 }
 

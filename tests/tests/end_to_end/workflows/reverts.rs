@@ -51,6 +51,7 @@ fn without_revert_only_idle_actors_return_until_a_deploy_converts_the_others() {
     let shop = Shop::with(ACCOUNT);
     shop.call("Account/idle add 5");
     shop.call("Account/used add 5");
+    shop.call("Account/read add 5");
     let cents = account(
         "cents",
         "version: 2, migrate: old => ({ cents: old.euros * 100 })",
@@ -58,8 +59,11 @@ fn without_revert_only_idle_actors_return_until_a_deploy_converts_the_others() {
     shop.deploy(&cents).expect_code(0);
     shop.deploy(&cents.replace("amount", "more")).expect_code(0);
     shop.call("Account/used add 100");
+    assert_eq!(shop.call("Account/read add 0"), 500);
     shop.deploy(ACCOUNT).expect_code(1);
     assert_eq!(shop.call("Account/idle add 0"), 5);
+    assert_eq!(shop.call("Account/read add 0"), 5);
+    shop.troupe("replay Account/read").expect_code(0);
 
     let careless = "version: 3, migrate: old => ({ euros: old.cents / 100 })";
     shop.deploy(&account("euros", careless))
@@ -67,6 +71,16 @@ fn without_revert_only_idle_actors_return_until_a_deploy_converts_the_others() {
         .reports(&["handle `from === 1`"]);
     let options =
         "version: 3, migrate: (old, from) => from === 2 ? { euros: old.cents / 100 } : old";
+    shop.deploy(&account("euros", options)).expect_code(0);
+    assert_eq!(shop.call("Account/used add 0"), 6);
+
+    // An idle actor gets its earlier state even if there is a `revert`, which cannot undo this conversion.
+    let lossy = account(
+        "cents",
+        "version: 4, migrate: old => ({ cents: 0 }), revert: { 3: now => ({ euros: now.cents }) }",
+    );
+    shop.deploy(&lossy).expect_code(0);
+    shop.deploy(&lossy.replace("amount", "more")).expect_code(0);
     shop.deploy(&account("euros", options)).expect_code(0);
     assert_eq!(shop.call("Account/used add 0"), 6);
 }

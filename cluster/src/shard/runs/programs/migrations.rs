@@ -12,7 +12,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
 
-use crate::engine::{Context, MigratedRun, Migration};
+use crate::engine::{Context, MigratedRun, Migration, Run};
 use crate::entries::command::{Migrate, MigrateChecked};
 use crate::entries::outcome::Migrated;
 use crate::keys::{self, decode};
@@ -528,14 +528,39 @@ impl Records {
             }));
             moved.unwrap_or_else(|_| Err("the migration has failed".to_owned()))
         };
-        let unconverted = query::frame_before(&*self.store, &instance.record, to)?;
-        let moved = attempt(unconverted.as_ref().map(|frame| &*frame.snapshot));
+        let moved = attempt(
+            self.unconverted(&instance.record, run, to, migration)?
+                .as_deref(),
+        );
         if moved.is_err()
+            && !migration.is_reversal()
             && self.semantics.reverses_migrations()
             && let Some(frame) = query::frame_before_moves(&*self.store, &instance.record, to)?
         {
             return Ok(attempt(Some(&*frame.snapshot)));
         }
         Ok(moved)
+    }
+
+    /// Returns the state that a run had in the program `to`, if that is still exact. A rollback prefers it to `revert`,
+    /// which cannot restore what a faulty `migrate` has lost.
+    fn unconverted(
+        &self,
+        record: &InstanceRecord,
+        run: &dyn Run,
+        to: ProgramId,
+        migration: &dyn Migration,
+    ) -> Result<Option<Bytes>, ShardError> {
+        let reverses = self.semantics.reverses_migrations() && migration.is_reversal();
+        let mut frame = query::frame_before(&*self.store, record, to)?;
+        if frame.is_none() && reverses {
+            frame = query::frame_before_moves(&*self.store, record, to)?;
+        }
+        if frame.is_some() || !reverses || !migration.needs_unconverted() {
+            return Ok(frame.map(|frame| frame.snapshot));
+        }
+        let conversion = query::last_conversion(&*self.store, record, to)?;
+        Ok(conversion
+            .and_then(|it| migration.unconverted_after_reads(run, &it.converted, &it.earlier)))
     }
 }
