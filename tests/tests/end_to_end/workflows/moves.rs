@@ -108,3 +108,21 @@ export const Cart = actor(class {
         .expect_code(1);
     refused.reports(&["formerly: \"pay\""]);
 }
+
+#[test]
+fn a_keyed_step_of_a_workflow_needs_formerly_even_if_another_worker_keeps_its_name() {
+    let source = |name: &str, options: &str| {
+        format!(
+            "import {{ step, workflow }} from 'troupe';
+export const Order = workflow(async () => step('{name}', () => 1, {{ key: 'a', {options} }}));
+export const Invoice = workflow(async () => step('charge', () => 1, {{ key: 'a' }}));"
+        )
+    };
+    let shop = Shop::with(&source("charge", ""));
+    shop.troupe("start Order --key 1 --wait turn")
+        .expect_code(0);
+    let refused = shop.deploy(&source("collect", "")).expect_code(1);
+    refused.reports(&["in Order, the keyed step \"collect\" is new"]);
+    shop.deploy(&source("collect", "formerly: 'charge'"))
+        .expect_code(0);
+}

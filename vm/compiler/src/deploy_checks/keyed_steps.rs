@@ -21,19 +21,68 @@ struct Search {
     helpers: BTreeMap<String, usize>,
     /// The string constants of all files, by name.
     constants: BTreeMap<String, String>,
-    steps: BTreeMap<String, bool>,
+    steps: Vec<Site>,
 }
 
-/// Returns the names under which the keyed steps store their results. The value is true if the step has
-/// `formerly: null`, which declares that it continues no other.
+/// A call that names a keyed step.
+struct Site {
+    name: String,
+    is_new: bool,
+    /// The offset of its end in the program.
+    end: u32,
+}
+
+/// The names under which keyed steps store their results. The value is true if the step has `formerly: null`, which
+/// declares that it continues no other.
+pub type KeyedSteps = BTreeMap<String, bool>;
+
+/// Returns the keyed steps of each worker that has some. A step that no worker visibly reaches counts for all.
 #[must_use]
-pub fn keyed_steps(program: &Program) -> BTreeMap<String, bool> {
+pub fn keyed_steps(program: &Program) -> BTreeMap<String, KeyedSteps> {
+    let sites = sites(program);
+    let mut steps = BTreeMap::<String, KeyedSteps>::new();
+    if sites.is_empty() {
+        return steps;
+    }
+    let workers = Vec::from_iter(
+        program
+            .workers()
+            .map(|it| (it, program.possible_calls(&it.name))),
+    );
+    for site in sites {
+        // A worker that calls another also reaches its code, so the place of the step takes precedence.
+        let mut owners = Vec::from_iter(
+            workers
+                .iter()
+                .filter(|(it, _)| (it.span.start..it.span.end).contains(&site.end)),
+        );
+        if owners.is_empty() {
+            owners.extend(
+                workers
+                    .iter()
+                    .filter(|(_, calls)| calls.contains(&site.end)),
+            );
+        }
+        if owners.is_empty() {
+            owners.extend(&workers);
+        }
+        for (worker, _) in owners {
+            let own = steps.entry(worker.name.clone()).or_default();
+            own.insert(site.name.clone(), site.is_new);
+        }
+    }
+    steps
+}
+
+fn sites(program: &Program) -> Vec<Site> {
+    let sources = program.sources();
     let mut search = Search::default();
     for _ in 0..=HELPERS_MAX {
         let known = (search.helpers.len(), search.constants.len());
         search.steps.clear();
-        for source in program.sources().iter().filter(|source| source.is_own()) {
-            with_file(source, |file| search.read(file));
+        let files = (0..sources.len()).filter_map(|at| sources.file(at));
+        for (source, base) in files.filter(|(source, _)| source.is_own()) {
+            with_file(source, |file| search.read(file, base));
         }
         if known == (search.helpers.len(), search.constants.len()) {
             break;
@@ -104,7 +153,7 @@ fn parameter(file: &File<'_, '_>, name: &Expression<'_>) -> Option<(String, usiz
 }
 
 impl Search {
-    fn read(&mut self, file: &File<'_, '_>) {
+    fn read(&mut self, file: &File<'_, '_>, base: u32) {
         for node in file.semantic.nodes().iter() {
             match node.kind() {
                 AstKind::VariableDeclarator(variable) => {
@@ -114,13 +163,18 @@ impl Search {
                         constant.map(|(name, text)| (name.name.to_string(), text.to_owned())),
                     );
                 }
-                AstKind::CallExpression(call) => drop(self.read_call(file, call)),
+                AstKind::CallExpression(call) => drop(self.read_call(file, call, base)),
                 _ => {}
             }
         }
     }
 
-    fn read_call<'a>(&mut self, file: &File<'_, 'a>, call: &'a CallExpression<'a>) -> Option<()> {
+    fn read_call<'a>(
+        &mut self,
+        file: &File<'_, 'a>,
+        call: &'a CallExpression<'a>,
+        base: u32,
+    ) -> Option<()> {
         let callee = match &call.callee {
             Expression::PrivateFieldExpression(it) => it.field.name.as_str(),
             _ => call.callee_name()?,
@@ -146,10 +200,11 @@ impl Search {
             .find(|it| it.key.is_specific_static_name("formerly"));
         let former = former.map(|it| &it.value);
         let is_new = former.is_some_and(Expression::is_null);
-        self.steps.insert(
-            self.text(file, former.filter(|_| !is_new).unwrap_or(name)),
+        self.steps.push(Site {
+            name: self.text(file, former.filter(|_| !is_new).unwrap_or(name)),
             is_new,
-        );
+            end: base + call.span.end,
+        });
         Some(())
     }
 
@@ -192,12 +247,25 @@ export const Payer = actor(class {
 });";
         let files = BTreeMap::from([("a.js".to_owned(), source.to_owned())]);
         let compiled = crate::compile_files("a.js", &files, &vm::BuildLimits::default());
-        let steps = keyed_steps(&compiled.unwrap().program);
+        let steps = &keyed_steps(&compiled.unwrap().program)["Payer"];
         let names = Vec::from_iter(steps.keys());
         assert_eq!(
             names,
             ["constant", "helper", "method", "new", "template ${…}"]
         );
         assert!(steps["new"] && !steps["helper"]);
+    }
+
+    #[test]
+    fn each_worker_has_its_own_steps() {
+        let source = "import { actor, remote, step, workflow } from 'troupe';
+const f = () => 1, refund = key => step('refund', f, { key });
+export const Customer = actor(class { pay(key) { return step('collect', f, { key }); } });
+export const Order = workflow(async key => { await remote(Customer, 1).pay(key); await refund(key); });";
+        let files = BTreeMap::from([("a.js".to_owned(), source.to_owned())]);
+        let compiled = crate::compile_files("a.js", &files, &vm::BuildLimits::default());
+        let steps = keyed_steps(&compiled.unwrap().program);
+        assert_eq!(Vec::from_iter(steps["Customer"].keys()), ["collect"]);
+        assert_eq!(Vec::from_iter(steps["Order"].keys()), ["refund"]);
     }
 }

@@ -5,5 +5,5 @@ mod keyed_steps;
 mod upgrades;
 
 pub use call_sites::{CallSite, CallSites, call_sites};
-pub use keyed_steps::keyed_steps;
+pub use keyed_steps::{KeyedSteps, keyed_steps};
 pub use upgrades::upgrade_calls;

@@ -1,21 +1,39 @@
-//! Finds the decisions that a source lacks for its actors, or for its workflows that call `upgrade()`.
+//! Finds the decisions that a source lacks for its actors, its keyed steps, or its workflows that call `upgrade()`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cluster::ProgramId;
+use compiler::KeyedSteps;
 use futures::future::try_join_all;
 use vm::migration::{Blocker, source_remedy, upgrade_remedy};
 use vm::{Program, Semantics};
 
-use super::{Moves, calls_upgrade};
+use super::{Move, Moves, calls_upgrade};
 use crate::deployment::Deployment;
 use crate::deployment::migrate::{Follower, Migration, MigrationOptions};
 use crate::gateway::queries::SetAsideNames;
 use crate::gateway::{GatewayError, MigrationPath};
 
+/// The keyed steps of each program by worker, because finding them parses its sources.
+#[derive(Default)]
+struct StepCache(BTreeMap<ProgramId, BTreeMap<String, KeyedSteps>>);
+
+impl StepCache {
+    fn of(&mut self, program: &Program, worker: &str) -> KeyedSteps {
+        if !program.edition().has_workflows() {
+            return KeyedSteps::new();
+        }
+        let entry = self.0.entry(ProgramId(program.hash().0));
+        let workers = entry.or_insert_with(|| compiler::keyed_steps(program));
+        workers.get(worker).cloned().unwrap_or_default()
+    }
+}
+
 /// Finds the keyed steps that may have been renamed, which would forget their results.
-fn renamed_steps(old: &Program, new: &Program) -> Vec<String> {
-    let (before, after) = (compiler::keyed_steps(old), compiler::keyed_steps(new));
+fn renamed_steps(follower: &Follower, before: &KeyedSteps, after: &KeyedSteps) -> Vec<String> {
+    let present = follower.present_name();
+    let worker = present.as_deref().unwrap_or(follower.name.name());
     let gone: Vec<&String> = before
         .keys()
         .filter(|name| !after.contains_key(*name))
@@ -26,8 +44,8 @@ fn renamed_steps(old: &Program, new: &Program) -> Vec<String> {
     let describe = |name: &String| {
         let former = gone.first()?;
         Some(format!(
-            "the keyed step \"{name}\" is new, and \"{former}\" is gone; if it was renamed, give it `formerly: \"{former}\"`, \
-             and otherwise `formerly: null`"
+            "in {worker}, the keyed step \"{name}\" is new, and \"{former}\" is gone; if it was renamed, give it \
+             `formerly: \"{former}\"`, and otherwise `formerly: null`"
         ))
     };
     added.filter_map(|(name, _)| describe(name)).collect()
@@ -161,10 +179,14 @@ impl Deployment {
     ) -> Result<(Vec<Migration>, Vec<String>), GatewayError> {
         let mut problems = BTreeSet::new();
         let mut previews = Vec::new();
+        let mut steps = StepCache::default();
         for each in &moves.0 {
             let follower = &each.follower;
-            if !follower.is_back && (each.is_loop || follower.is_actor()) {
-                problems.extend(self.check_code(follower, each.is_loop).await?);
+            if !follower.is_back {
+                problems.extend(Box::pin(self.check_steps(each, &mut steps)).await?);
+                if each.is_loop {
+                    problems.extend(self.check_loops(follower).await?);
+                }
             }
             if follower.is_actor()
                 && let Some(preview) = Box::pin(self.preview_actor(each, !is_dry_run)).await?
@@ -178,44 +200,70 @@ impl Deployment {
         Ok((previews, Vec::from_iter(problems)))
     }
 
-    /// Compares a program with those that a worker's running instances have, and with the deployed one.
-    async fn check_code(
+    /// Finds the renamed keyed steps of a worker. Their results outlive its runs, which a restart can repeat.
+    async fn check_steps(
         &self,
-        follower: &Follower,
-        is_loop: bool,
+        each: &Move,
+        steps: &mut StepCache,
     ) -> Result<Vec<String>, GatewayError> {
+        let follower = &each.follower;
         let Follower { name, program, .. } = follower;
         let mut problems = Vec::new();
-        let (_, olds) = self.older_programs(follower).await?;
-        // Keyed results outlive their instances.
-        if let Some(deployed) = self.gateway.serving(name).await?
-            && olds.iter().all(|(id, _)| *id != deployed)
+        let after = steps.of(program, name.name());
+        if after.is_empty() {
+            return Ok(problems);
+        }
+        let deployed = self.gateway.serving(name).await?;
+        if let Some(deployed) = deployed
             && let Some(old) = self.predecessor(follower, deployed).await?
-            && old.edition().has_workflows()
             && self
                 .contents_of(name.namespace(), name.name())
                 .await?
                 .has_data
-            && (!is_loop || calls_upgrade(&old))
         {
-            problems.extend(renamed_steps(&old, program));
+            problems.extend(renamed_steps(
+                follower,
+                &steps.of(&old, name.name()),
+                &after,
+            ));
         }
+        // The runs of other workflows keep their code, and the deploy that replaced it has been checked.
+        if !each.is_loop && !follower.is_actor() && deployed.is_some() {
+            return Ok(problems);
+        }
+        let (_, olds) = self.older_programs(follower).await?;
+        for (id, old) in olds {
+            let renamed = renamed_steps(follower, &steps.of(&old, name.name()), &after);
+            if !renamed.is_empty()
+                && (!each.is_loop || calls_upgrade(&old))
+                && self
+                    .gateway
+                    .lineage(name, program)
+                    .await?
+                    .way_back(id)
+                    .is_none()
+            {
+                problems.extend(renamed);
+            }
+        }
+        Ok(problems)
+    }
+
+    /// Compares the loops of a program with those that a worker's running instances have.
+    async fn check_loops(&self, follower: &Follower) -> Result<Vec<String>, GatewayError> {
+        let mut problems = Vec::new();
+        let (_, olds) = self.older_programs(follower).await?;
         for (_, old) in olds {
-            if is_loop && !calls_upgrade(&old) {
+            if !calls_upgrade(&old) {
                 continue;
             }
             let path = self
                 .plan_path(follower, &old, &MigrationOptions::default())
                 .await?;
-            if old.edition().has_workflows() && !path.is_back {
-                problems.extend(renamed_steps(&old, program));
-            }
-            if is_loop {
-                let new = Arc::clone(program);
-                let worker = name.name().to_owned();
-                let inspect = move |path: &MigrationPath| blocked_upgrades(path, &new, &worker);
-                problems.extend(self.gateway.inspect_plan("upgrades", path, inspect).await?);
-            }
+            let new = Arc::clone(&follower.program);
+            let worker = follower.name.name().to_owned();
+            let inspect = move |path: &MigrationPath| blocked_upgrades(path, &new, &worker);
+            problems.extend(self.gateway.inspect_plan("upgrades", path, inspect).await?);
         }
         Ok(problems)
     }
