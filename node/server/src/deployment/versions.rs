@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use api::VersionView;
 use cluster::message::ProgramId;
-use cluster::system::{DeployedBy, SystemCommand};
+use cluster::system::{DeployedBy, SystemCommand, SystemState};
 use tokio::time::Instant;
 use transport::{Address, Namespace};
 use vm::Program;
@@ -14,7 +14,7 @@ use vm::Semantics;
 use super::replaced::COUNT_WITHIN;
 use super::{Deployed, Deployment};
 use crate::gateway::GatewayError;
-use crate::gateway::queries::Deploys;
+use crate::gateway::queries::{Deploys, ServedBefore};
 
 /// The number of listed versions without running instances. Each must be decoded for its file name. Older
 /// versions are removed once nothing refers to them.
@@ -149,6 +149,23 @@ impl Deployment {
         Ok(false)
     }
 
+    /// Returns the program to which the rollback of one worker leads.
+    pub(super) async fn previous_program(
+        &self,
+        name: &Address,
+    ) -> Result<Option<ProgramId>, GatewayError> {
+        let released = released_programs(&self.gateway.system(), name);
+        if released.iter().any(|it| it.is_restored) {
+            let deploys = self.deploys(name).await?;
+            let history = Vec::from_iter(deploys.into_iter().rev().map(|(id, _)| id));
+            return Ok(previous_in(history, &released));
+        }
+        let home = self.gateway.shard_of(name)?;
+        self.gateway
+            .read(home, ServedBefore { name: name.clone() })
+            .await
+    }
+
     async fn deploys(&self, name: &Address) -> Result<Vec<(ProgramId, u64)>, GatewayError> {
         if !self.gateway.supports(Semantics::exposes_details) {
             return Ok(Vec::new());
@@ -167,9 +184,69 @@ fn goes_back(history: &[ProgramId], new: ProgramId) -> bool {
     history.iter().find(|id| **id == new || *id == replaced) == Some(&new)
 }
 
+/// A change of a worker's program that a release has recorded.
+struct ReleasedProgram {
+    program: ProgramId,
+    /// Whether the rollback of its project made the change.
+    is_restored: bool,
+}
+
+/// Returns the changes of a worker in the retained releases of its project, oldest first.
+fn released_programs(system: &SystemState, name: &Address) -> Vec<ReleasedProgram> {
+    let project = system.project_of(name.namespace(), name.name());
+    let releases = project
+        .into_iter()
+        .flat_map(|it| system.releases_of(name.namespace(), it));
+    let mut changes = Vec::from_iter(releases.filter_map(|(_, release)| {
+        Some(ReleasedProgram {
+            program: release.content.program_of(name.name())?,
+            is_restored: release.restores.is_some(),
+        })
+    }));
+    changes.reverse();
+    changes.dedup_by_key(|it| it.program);
+    changes
+}
+
+/// Returns the program before the current one, without those that were rolled back. `history` has the oldest deploy
+/// first. It does not show whether a return across several programs was a rollback, which only `released` records.
+fn previous_in(mut history: Vec<ProgramId>, released: &[ReleasedProgram]) -> Option<ProgramId> {
+    history.dedup();
+    let pairs = history.iter().enumerate().rev().zip(released.iter().rev());
+    let recorded = pairs.take_while(|((_, id), change)| **id == change.program);
+    let restored: BTreeSet<usize> = recorded
+        .filter_map(|((at, _), change)| change.is_restored.then_some(at))
+        .collect();
+    let mut standing: Vec<ProgramId> = Vec::new();
+    for (at, id) in history.into_iter().enumerate() {
+        match standing.iter().position(|it| *it == id) {
+            Some(first) if restored.contains(&at) => standing.truncate(first + 1),
+            _ if standing.iter().nth_back(1) == Some(&id) => drop(standing.pop()),
+            _ => standing.push(id),
+        }
+    }
+    standing.into_iter().nth_back(1)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_rollback_of_a_worker_skips_what_that_of_its_project_has_left() {
+        // A capital letter is a rollback of the project. The first deploy precedes the releases.
+        let previous = |deploys: &str| {
+            let id = |letter: u8| ProgramId([letter.to_ascii_lowercase(); 32]);
+            let released = Vec::from_iter(deploys.bytes().skip(1).map(|letter| ReleasedProgram {
+                program: id(letter),
+                is_restored: letter.is_ascii_uppercase(),
+            }));
+            let found = previous_in(deploys.bytes().map(id).collect(), &released);
+            found.map_or('-', |id| char::from(id.0[0]))
+        };
+        let cases = ["abcdB", "abcdBe", "abcdBeb", "abcA", "abcdBD", "abcdb"];
+        assert_eq!(cases.map(previous), ['a', 'b', 'a', '-', 'b', 'd']);
+    }
 
     #[test]
     fn only_a_deploy_of_an_earlier_program_goes_back() {

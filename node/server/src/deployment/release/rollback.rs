@@ -14,7 +14,6 @@ use super::rollout::current_names;
 use super::{Deploy, Request, Source};
 use crate::deployment::{Deployed, Deployment};
 use crate::gateway::GatewayError;
-use crate::gateway::queries::ServedBefore;
 
 impl Deployment {
     /// Makes `deploy` restore a release: its workers and webhooks, and no others of its project.
@@ -91,9 +90,7 @@ impl Deployment {
                 self.activate(version, rollout).await?;
             }
         }
-        let query = ServedBefore { name: name.clone() };
-        let home = self.gateway.shard_of(name)?;
-        let before = self.gateway.read(home, query).await?;
+        let before = self.previous_program(name).await?;
         let before = before.filter(|id| self.gateway.system().programs.contains_key(id));
         let before = before.ok_or_else(|| {
             GatewayError::BadRequest(format!(
