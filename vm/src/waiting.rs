@@ -4,7 +4,6 @@ mod strands;
 
 use serde::{Deserialize, Serialize};
 
-use crate::commands::instruction::Operand;
 use crate::program::Program;
 use crate::tasks::table::Call;
 use crate::tasks::{Kind, Tasks};
@@ -84,9 +83,7 @@ impl Worker {
             _ => state >= WaitState::Calling,
         };
         let definition = program.definition(self.core.definition);
-        let holds_slot = || {
-            !is_queued && definition.is_some_and(|it| it.code.operands.contains(&Operand::Limiter))
-        };
+        let holds_slot = || !is_queued && definition.is_some_and(|it| it.has_limit());
         Waiting {
             state,
             awaits_runs,

@@ -202,6 +202,16 @@ impl Plan {
         })
     }
 
+    /// Restricts the plan of an async worker or a class to the runs that have not begun to execute it.
+    #[must_use]
+    pub fn for_queued_runs(mut self) -> Plan {
+        if let Some(tasks) = &mut self.tasks {
+            let reason = Blocker::Failed("the run has begun".to_owned());
+            **tasks = tasks::TaskPlan::refusing(reason);
+        }
+        self
+    }
+
     /// Returns whether it moves an async worker or a class to earlier code.
     #[must_use]
     pub fn is_reversal(&self) -> bool {

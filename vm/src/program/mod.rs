@@ -482,6 +482,11 @@ impl WorkerDefinition {
         instructions.any(|instruction| matches!(instruction, Instruction::RunTasks { .. }))
     }
 
+    /// Returns whether its runs wait for a slot under the option `limit`.
+    pub fn has_limit(&self) -> bool {
+        self.code.operands.contains(&Operand::Limiter)
+    }
+
     /// Returns the handlers and options of a class worker.
     pub fn class(&self) -> Option<&ClassOptions> {
         let mut instructions = self.code.instructions.iter();

@@ -315,6 +315,8 @@ impl Deployment {
                     Some(swept) => Some(swept.followed_by(migrated.unwrap_or_default())),
                     None => migrated,
                 };
+            } else if follower.is_back && !follower.is_actor() {
+                Box::pin(self.move_queued_runs(follower)).await?;
             }
             followed.migrations.extend(report);
         }
@@ -346,7 +348,11 @@ impl Deployment {
             routes.push(route);
             let migrates = match &each.route {
                 Some(route) => route.is_partial,
-                None => follower.is_actor() || reach.migration_of(follower).is_some(),
+                None => {
+                    follower.is_back
+                        || follower.is_actor()
+                        || reach.migration_of(follower).is_some()
+                }
             };
             if migrates {
                 redirected

@@ -4,6 +4,7 @@
 //! where each run resumes.
 
 mod checked;
+mod queued;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -119,3 +119,23 @@ export const Plan = workflow(async () => {
         });
     }
 }
+
+#[test]
+fn runs_that_wait_for_a_limit_begin_in_the_restored_code() {
+    let good = "import { until, workflow } from 'troupe';
+export const Order = workflow(class {
+  async run() { await until(() => this.isPacked); return 900; }
+  pack() { this.isPacked = true; }
+}, { limit: { runs: 1 } });";
+    let shop = Shop::with(good);
+    shop.deploy(&good.replace("900", "9000")).expect_code(0);
+    for key in 1..=2 {
+        shop.troupe(&format!("start Order --key {key} --wait turn"))
+            .expect_code(0);
+    }
+    shop.deploy(good).expect_code(0);
+    for (order, price) in [("Order/1", 9000), ("Order/2", 900)] {
+        shop.troupe(&format!("send {order} pack")).expect_code(0);
+        assert_eq!(shop.await_status(order, "completed")["result"], price);
+    }
+}
