@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster::ProgramId;
 use transport::{Address, Namespace};
 use vm::Semantics;
-use vm::methods::{History, Signature};
+use vm::methods::{History, Interface, Signature};
 
+use super::migrate::defines_actor;
 use super::{Deployed, Deployment};
 use crate::gateway::GatewayError;
 use crate::gateway::queries::callers::{BrokenCall, Callers, Certainty, ChangedActor, OldCallers};
@@ -58,6 +59,25 @@ impl CallerFindings {
             )),
         }
     }
+}
+
+/// Describes the callers of a removed actor. The note on its removal covers its messages and schedules.
+fn removal_warning(
+    actor: &ChangedActor,
+    mut callers: BTreeMap<String, BTreeSet<String>>,
+) -> Option<String> {
+    callers.retain(|kind, _| !kind.contains("messages") && !kind.starts_with("schedules"));
+    let name = actor
+        .aliases
+        .last()
+        .map_or(actor.worker.name(), String::as_str);
+    (!callers.is_empty()).then(|| {
+        format!(
+            "{name} is removed, but may still be called by {}; a call to an instance that is not running waits until \
+             {name} is deployed again, so keep it until those callers have ended",
+            list(&callers)
+        )
+    })
 }
 
 /// The runs of a workflow keep their methods, so there it is the new callers that may not fit.
@@ -199,26 +219,81 @@ impl Deployment {
                 returns.push(next.is_return);
             }
         }
+        query
+            .actors
+            .extend(self.removed_actors(namespace, removed).await?);
         if query.actors.is_empty() {
             return Ok(findings);
         }
+        self.add_old_callers(&mut findings, query, &returns).await?;
+        Ok(findings)
+    }
+
+    /// `returns` says for each changed actor whether it gets earlier code. The actors after those are removed.
+    async fn add_old_callers(
+        &self,
+        findings: &mut CallerFindings,
+        mut query: OldCallers,
+        returns: &[bool],
+    ) -> Result<(), GatewayError> {
         if !self.gateway.supports(Semantics::guards_calls) {
             let warning = "methods have changed, but their old callers are neither checked nor adapted until semantics version 7 is active";
             findings.warnings.push(warning.to_owned());
-            return Ok(findings);
+            return Ok(());
         }
         for (name, _) in &query.kept {
             query.replaced.remove(name);
         }
+        let mut of_removed = BTreeMap::<usize, BTreeMap<String, BTreeSet<String>>>::new();
         for (call, callers) in self.old_callers(query.clone()).await? {
-            findings.add(
-                &query.actors[call.actor],
-                &call,
-                &list(&callers),
-                returns[call.actor],
-            );
+            if let Some(is_return) = returns.get(call.actor) {
+                findings.add(
+                    &query.actors[call.actor],
+                    &call,
+                    &list(&callers),
+                    *is_return,
+                );
+                continue;
+            }
+            let known = of_removed.entry(call.actor).or_default();
+            for (kind, examples) in callers {
+                known.entry(kind).or_default().extend(examples);
+            }
         }
-        Ok(findings)
+        for (actor, callers) in of_removed {
+            findings
+                .warnings
+                .extend(removal_warning(&query.actors[actor], callers));
+        }
+        Ok(())
+    }
+
+    /// Describes the removed actors as ones that lose all their methods.
+    async fn removed_actors(
+        &self,
+        namespace: &Namespace,
+        removed: &[String],
+    ) -> Result<Vec<ChangedActor>, GatewayError> {
+        let mut actors = Vec::new();
+        if !self.gateway.supports(Semantics::guards_calls) {
+            return Ok(actors);
+        }
+        for (name, id) in self.gateway.names(namespace) {
+            if removed.contains(&name)
+                && let Some(program) = self.program_by(namespace, &name, id).await
+                && defines_actor(&program, &name)
+                && let Some(old) = program.interface(&name)
+            {
+                let aliases = program.worker(&name).and_then(|it| it.later_names());
+                actors.push(ChangedActor {
+                    worker: Address::bare(namespace.clone(), &name)?,
+                    aliases: aliases.unwrap_or_default().to_vec(),
+                    old: old.clone(),
+                    new: Interface::default(),
+                });
+            }
+        }
+        Ok(actors)
     }
 
     async fn changed_methods(

@@ -1,11 +1,13 @@
 //! Describes what the removal of a worker leaves running, and how to end it.
 
+use api::ObsoleteView;
 use cluster::query::WorkerContents;
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
 use vm::Semantics;
 
 use super::Deployment;
+use super::migrate::defines_actor;
 use crate::gateway::GatewayError;
 use crate::gateway::queries::ContentsOf;
 use crate::terminal::shell_word;
@@ -28,6 +30,35 @@ impl Deployment {
             });
         }
         notes
+    }
+
+    /// Warns of the actors that stay deployed without a source, and whose instances may have schedules.
+    pub(super) async fn schedule_warnings(
+        &self,
+        namespace: &Namespace,
+        obsolete: &[ObsoleteView],
+    ) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (stored, id) in self.gateway.names(namespace) {
+            if obsolete.iter().any(|it| it.name == stored && !it.pruned)
+                && let Some(program) = self.program_by(namespace, &stored, id).await
+                && defines_actor(&program, &stored)
+                && compiler::call_sites(&program).sets_schedules
+                && self
+                    .contents_of(namespace, &stored)
+                    .await
+                    .ok()
+                    .is_none_or(|it| it.running > 0)
+            {
+                let system = self.gateway.system();
+                let name = system.present_name(namespace, &stored);
+                warnings.push(format!(
+                    "{name} remains deployed, so any schedules of its instances keep firing; `troupe undeploy {}` holds them",
+                    shell_word(name)
+                ));
+            }
+        }
+        warnings
     }
 
     /// Returns what all shards store under a name, which is not resolved as an alias.

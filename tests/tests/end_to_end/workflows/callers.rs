@@ -126,3 +126,19 @@ fn callers_and_schedules_follow_a_rename_and_its_revert() {
     assert_eq!(shop.call("Till/1 total"), 1054);
     assert_eq!(shop.call("Till/1 stop"), "true,false");
 }
+
+#[test]
+fn the_removal_of_an_actor_reports_its_schedules_and_its_callers() {
+    let shop = Shop::with(SOURCE);
+    let manifest = r#"{ "name": "shop", "edition": 3, "entries": ["shop.js"] }"#;
+    std::fs::write(shop.1.path().join("troupe.project.json"), manifest).unwrap();
+    shop.troupe("deploy").expect_code(0);
+    start_order(&shop, 1);
+    let rest = "import { workflow } from 'troupe'; export const Order = workflow(async () => 1);";
+    shop.deploy(rest)
+        .expect_code(0)
+        .reports(&["schedules of its instances keep firing"]);
+    shop.troupe("deploy --prune")
+        .expect_code(0)
+        .reports(&["Till is removed, but may still be called by waiting runs (Order/1)"]);
+}

@@ -172,6 +172,10 @@ impl Deployment {
         }
         let removals = self.removal_notes(&deploy.namespace, &deploy.removed).await;
         deploy.notes.extend(removals);
+        let schedules = self
+            .schedule_warnings(&deploy.namespace, &deploy.obsolete)
+            .await;
+        deploy.warnings.extend(schedules);
         let busy = deploy.busy_warnings();
         deploy.warnings.extend(busy);
         if deploy.is_dry_run() {
