@@ -198,6 +198,14 @@ impl Interface {
         self.follow(former, &call, count, history)
     }
 
+    /// Returns whether a call reaches a method that ignores one of its arguments, without an entry that allows that.
+    pub fn drops_argument(&self, written: &Signature, count: usize) -> bool {
+        let route = self.route(written, count, &History::new());
+        let own = route.and_then(|it| self.method(&it.method));
+        self.entry_for(written).is_none()
+            && own.is_some_and(|it| it.used(count) < written.used(count))
+    }
+
     /// Returns the entry that lists exactly these parameters.
     fn entry_for(&self, written: &Signature) -> Option<&Former> {
         self.formers.iter().find(|it| {

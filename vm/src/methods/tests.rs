@@ -150,6 +150,14 @@ fn a_rollback_drops_no_argument() {
 }
 
 #[test]
+fn only_a_passed_argument_without_a_parameter_is_dropped() {
+    let written = Signature::parse("f(a, b?)");
+    let drops = |own, formerly, count| interface(own, formerly).drops_argument(&written, count);
+    assert!(drops("f(a)", "", 2));
+    assert!(!drops("f(a)", "", 1) && !drops("f(x, y)", "", 2) && !drops("f(a)", "f=f(a, b)", 2));
+}
+
+#[test]
 fn a_converting_method_gets_only_the_calls_that_precede_it() {
     let history = history_of_f(["f(euros)", "f(cents)", "f(amount)"]);
     let class = |formerly: &str| {

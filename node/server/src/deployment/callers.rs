@@ -178,6 +178,8 @@ impl Deployment {
         migrates: bool,
     ) -> Result<CallerFindings, GatewayError> {
         let mut findings = self.check_entries(namespace, programs);
+        self.add_new_callers(&mut findings, namespace, programs)
+            .await;
         let mut query = OldCallers {
             actors: Vec::new(),
             replaced: BTreeSet::new(),
@@ -227,6 +229,28 @@ impl Deployment {
         }
         self.add_old_callers(&mut findings, query, &returns).await?;
         Ok(findings)
+    }
+
+    /// Adds the calls of the programs that are newer than their actors. Code that is restored or already deployed only
+    /// gets a warning.
+    async fn add_new_callers(
+        &self,
+        findings: &mut CallerFindings,
+        namespace: &Namespace,
+        programs: &[Deployed],
+    ) {
+        let deployed = Vec::from_iter(self.gateway.names(namespace));
+        let replaced = Vec::from_iter(programs.iter().flat_map(Deployed::names));
+        let mut kept = deployed.clone();
+        kept.retain(|(name, _)| !replaced.contains(name));
+        for caller in programs {
+            let lines = self.dropped_arguments(namespace, caller, &kept).await;
+            if caller.is_return || deployed.iter().any(|(_, id)| *id == caller.id()) {
+                findings.warnings.extend(lines);
+            } else {
+                findings.problems.extend(lines);
+            }
+        }
     }
 
     /// `returns` says for each changed actor whether it gets earlier code. The actors after those are removed.

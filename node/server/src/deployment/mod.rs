@@ -3,6 +3,7 @@
 //! Installing before activating guarantees that a program is present wherever a message refers to it. One command of the
 //! system group commits a deploy, and the cluster completes the later steps if they are interrupted.
 
+mod callees;
 mod callers;
 mod collection;
 mod compilations;

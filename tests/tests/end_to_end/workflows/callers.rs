@@ -142,3 +142,19 @@ fn the_removal_of_an_actor_reports_its_schedules_and_its_callers() {
         .expect_code(0)
         .reports(&["Till is removed, but may still be called by waiting runs (Order/1)"]);
 }
+
+#[test]
+fn a_caller_with_a_new_argument_needs_its_actor() {
+    let till =
+        "import { actor } from 'troupe'; export const Till = actor(class { add(cents) {} });";
+    let shop = Shop::with(till);
+    let order = "import { remote, workflow } from 'troupe'; import { Till } from './shop.js';
+export const Order = workflow(async () => remote(Till, 1).add(500, 'JPY'));";
+    let write = |file: &str, text: &str| std::fs::write(shop.1.path().join(file), text).unwrap();
+    write("shop.js", &till.replace("cents", "cents, currency = 'EUR'"));
+    write("order.js", order);
+    shop.troupe("deploy order.js")
+        .expect_code(1)
+        .reports(&["would ignore an argument"]);
+    shop.troupe("deploy order.js shop.js").expect_code(0);
+}
