@@ -139,6 +139,7 @@ fn a_conversion_drops_no_field_that_may_have_been_renamed() {
         [old, &format!("{new}, formerly: {{ bonus: 'points' }}"), "", "add(7) | state", "{bonus:7}"],
         [old, &new.replace("{}", "{ bonus: 0 }"), "", "add(7) | state", "{bonus:0}"],
         [old, &new.replace("= 0", "= 'none'"), "", "add(7) | state", "{bonus:none}"],
+        [old, &new.replace("= 0", "= 1"), "", "| state", "{bonus:1}"],
     ]);
 }
 

@@ -9,10 +9,11 @@ use super::fingerprint::fingerprint;
 use super::matching::{is_same_code, repeated_conversion};
 use super::plan::{BRAND, Field, TaskPlan};
 use super::relink::Instance;
-use super::reversal::{Mentions, migrate_text};
+use super::reversal::{InitialFields, Mentions, migrate_text};
 use super::script::Unit;
 use crate::protocol::TurnContext;
 use crate::protocol::migration::{AcceptedRisks, Blocker};
+use crate::tasks::Tasks;
 use js::image::Slot;
 use js::machine::Machine;
 
@@ -24,6 +25,8 @@ pub(super) struct ConversionCheck<'a> {
     /// Whether the program that the instance leaves has the same `migrate`.
     is_repeated: bool,
     mentions: Mentions,
+    /// The removed fields that hold no data.
+    pub(super) initial: InitialFields,
 }
 
 /// A field that both classes have, before the conversion.
@@ -50,6 +53,7 @@ impl<'a> ConversionCheck<'a> {
         [before, after]: [Side<'_>; 2],
         (old, new): (Unit<'_>, Unit<'a>),
         plan: &TaskPlan,
+        tasks: &Tasks,
         context: &TurnContext<'_>,
     ) -> Option<Self> {
         let (migrate, version) = plan.conversion.filter(|_| {
@@ -67,6 +71,7 @@ impl<'a> ConversionCheck<'a> {
             version,
             is_repeated,
             mentions: Mentions::of(new, after.1),
+            initial: InitialFields::of(old, before.1, plan, tasks, context),
         })
     }
 
@@ -134,6 +139,7 @@ impl<'a> ConversionCheck<'a> {
         let is_dropped = |name: &str| {
             name != BRAND
                 && !self.accepted.lost
+                && !self.initial.names.contains(name)
                 && !self.mentions.read.contains(name)
                 && !self.mentions.deleted.contains(name)
                 && fields

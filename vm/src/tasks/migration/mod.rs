@@ -276,7 +276,7 @@ pub(crate) fn migrate(
     let units = Unit::of(old).zip(Unit::of(new)).ok_or_else(foreign_plan)?;
     handlers::check_concurrency(tasks, definition)?;
     let mut heap = reversal::relink(sides, units, plan, tasks, context)?;
-    let check = ConversionCheck::of(sides, units, plan, context);
+    let check = ConversionCheck::of(sides, units, plan, tasks, context);
     let mut used = complete::complete(
         units.1,
         plan,
@@ -287,7 +287,7 @@ pub(crate) fn migrate(
         context,
     )?;
     let fields = reversal::finish(sides, units, &mut heap);
-    used.instructions += heap.instructions;
+    used.instructions += heap.instructions + check.map_or(0, |it| it.initial.instructions);
     heap.collect(units.1)?;
     let moved = Tasks {
         base: Arc::clone(new.code().shared_base()),

@@ -17,9 +17,9 @@ use js::text::Text;
 
 /// The fields of the worker's object that a move removes, and whose initialisers would give them their values again.
 #[derive(Default)]
-pub(super) struct InitialFields {
-    pub(super) names: BTreeSet<String>,
-    pub(super) instructions: u64,
+pub(in super::super) struct InitialFields {
+    pub(in super::super) names: BTreeSet<String>,
+    pub(in super::super) instructions: u64,
 }
 
 struct StoredField<'a> {
@@ -31,7 +31,7 @@ struct StoredField<'a> {
 
 impl InitialFields {
     /// An initialiser that needs the time, randomness or the script API fails, so its value counts as data.
-    pub(super) fn of(
+    pub(in super::super) fn of(
         old: Unit<'_>,
         worker: &WorkerDefinition,
         plan: &TaskPlan,

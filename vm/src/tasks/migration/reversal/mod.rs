@@ -24,10 +24,10 @@ use crate::protocol::TurnContext;
 use crate::protocol::migration::{Blocker, Difference};
 use crate::tasks::Tasks;
 use graph::Graph;
-use initial::InitialFields;
 
 pub(crate) use aside::aside_changes;
 pub(super) use aside::{check_return, returning};
+pub(super) use initial::InitialFields;
 pub(super) use lineage::migrate_text;
 pub(super) use origins::Mentions;
 pub(super) use planner::plan;
