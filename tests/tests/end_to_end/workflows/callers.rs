@@ -126,3 +126,35 @@ fn callers_and_schedules_follow_a_rename_and_its_revert() {
     assert_eq!(shop.call("Till/1 total"), 1054);
     assert_eq!(shop.call("Till/1 stop"), "true,false");
 }
+
+#[test]
+fn the_removal_of_an_actor_reports_its_schedules_and_its_callers() {
+    let shop = Shop::with(SOURCE);
+    let manifest = r#"{ "name": "shop", "edition": 3, "entries": ["shop.js"] }"#;
+    std::fs::write(shop.1.path().join("troupe.project.json"), manifest).unwrap();
+    shop.troupe("deploy").expect_code(0);
+    start_order(&shop, 1);
+    let rest = "import { workflow } from 'troupe'; export const Order = workflow(async () => 1);";
+    shop.deploy(rest)
+        .expect_code(0)
+        .reports(&["schedules of its instances keep firing"]);
+    shop.troupe("deploy --prune")
+        .expect_code(0)
+        .reports(&["Till is removed, but may still be called by waiting runs (Order/1)"]);
+}
+
+#[test]
+fn a_caller_with_a_new_argument_needs_its_actor() {
+    let till =
+        "import { actor } from 'troupe'; export const Till = actor(class { add(cents) {} });";
+    let shop = Shop::with(till);
+    let order = "import { remote, workflow } from 'troupe'; import { Till } from './shop.js';
+export const Order = workflow(async () => remote(Till, 1).add(500, 'JPY'));";
+    let write = |file: &str, text: &str| std::fs::write(shop.1.path().join(file), text).unwrap();
+    write("shop.js", &till.replace("cents", "cents, currency = 'EUR'"));
+    write("order.js", order);
+    shop.troupe("deploy order.js")
+        .expect_code(1)
+        .reports(&["would ignore an argument"]);
+    shop.troupe("deploy order.js shop.js").expect_code(0);
+}

@@ -12,6 +12,15 @@ fn actor(script: &str) -> String {
     )
 }
 
+/// Completes a workflow with a loop. The text before `@@` precedes the loop.
+fn endless(script: &str) -> String {
+    let (before, body) = script.split_once("@@").unwrap();
+    format!(
+        "import {{ sleep, state, upgrade, workflow }} from 'troupe';
+        export const W = workflow(async () => {{ {before}; for (;;) {{ await upgrade(); {body}; await sleep(1) }} }});"
+    )
+}
+
 /// Starts on `later`, rolls back to `earlier`, and deploys `fixed` if the inputs get that far.
 #[track_caller]
 fn round_trip([later, earlier, fixed]: [&str; 3], inputs: &str, expected: &str) {
@@ -106,6 +115,36 @@ fn migrate_gets_only_versions_for_which_it_was_written() {
 
 #[test]
 #[rustfmt::skip]
+fn an_earlier_migrate_does_not_convert_again() {
+    let at = |version: u32, migrate: &str| format!("cents = 5; all = [1] %% version: {version}, migrate: {migrate}");
+    for (migrate, expected) in [
+        ("old => ({ cents: old.euros * 100 })", "stays: would convert the field `cents` again"),
+        ("(old, from) => { old.all[0] *= 100; return old }", "stays: would convert the field `all` again"),
+        ("old => ({ cents: old.cents ?? old.euros * 100, all: [...old.all] })", "{cents:5,all:[1]}"),
+    ] {
+        check(actor, &[[&at(2, migrate), &at(3, migrate), "", "| state", expected]]);
+    }
+    check(actor, &[["cents = 5; all = [1]", &at(2, "old => ({ cents: old.euros * 100 })"), "", "|", "stays: NaN"]]);
+    let state = |version: u32| format!("const due = state({{ n: 1 }}, {{ version: {version}, migrate: old => ({{ n: old.n * 100 }}) }}) @@ due.n++");
+    check(endless, &[[&state(2), &state(3), "", "|", "stays: would convert the state `due` again"]]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_conversion_drops_no_field_that_may_have_been_renamed() {
+    let old = "points = 0; add(n) { return this.points += n }";
+    let new = "bonus = 0 %% version: 2, migrate: old => ({})";
+    check(actor, &[
+        [old, new, "", "add(7) |", "stays: drops the field `points`"],
+        [old, &format!("{new}, formerly: {{ bonus: 'points' }}"), "", "add(7) | state", "{bonus:7}"],
+        [old, &new.replace("{}", "{ bonus: 0 }"), "", "add(7) | state", "{bonus:0}"],
+        [old, &new.replace("= 0", "= 'none'"), "", "add(7) | state", "{bonus:none}"],
+        [old, &new.replace("= 0", "= 1"), "", "| state", "{bonus:1}"],
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
 fn a_value_that_may_be_stale_needs_a_decision() {
     let stale = "stays: that may be stale";
     let rated = "euros = 0; rate = 1; add(n) { return this.rate += n } %% version: 2, migrate: old => ({ /* rate */ }), revert: { 1: now => ({ euros: now.euros * now.rate }) }";
@@ -121,4 +160,26 @@ fn a_value_that_may_be_stale_needs_a_decision() {
 #[rustfmt::skip]
 fn a_corrected_initial_value_replaces_the_one_that_was_rolled_back() {
     round_trip(["euros = 0; fee = 500", EUROS, "euros = 0; fee = 5"], "| | state", "(SetAside) (Discarded) {euros:0,fee:5}");
+    let priced = |price: u32| format!("euros = 0; #all = new Map([['basic', {{ n: {price} * 10 }}]]); add(n) {{ return this.#all.get('basic').n += n }}");
+    round_trip([&priced(900), EUROS, &priced(90)], "| | add(0)", "(SetAside) (Discarded) 900");
+    round_trip([&priced(900), EUROS, &priced(90)], "add(1) | | add(0)", "(SetAside) (Returned) 9001");
+    round_trip([&priced(900), EUROS, &priced(900)], "| | add(0)", "(SetAside) (Returned) 9000");
+    let looping = |price: u32| format!("const prices = {{ basic: {price} }} @@ console.log(prices.basic)");
+    for (price, expected) in [(900, "(SetAside) (Discarded)"), (9000, "(SetAside) (Returned)")] {
+        check(endless, &[[&looping(9000), &format!("@@ >>> {}", looping(price)), "back", "| |", expected]]);
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_field_whose_successor_has_changed_is_stale() {
+    let cents = "euros = 5; cents = this.euros * 100; add(n) { return this.cents += 100 * n }";
+    let converted = format!("{EUROS} %% version: 2, migrate: old => 'cents' in old ? {{ euros: old.cents / 100 }} : old");
+    let private = |script: &str| script.replace("euros", "#euros");
+    check(actor, &[
+        [cents, EUROS, "back", "add(2) |", "stays: `euros` is stale"],
+        [&private(cents), &private(EUROS), "back", "add(2) |", "stays: `#euros` is stale"],
+        [cents, EUROS, "back", "add(0) | add(1)", "(SetAside) 6"],
+        [cents, &converted, "back", "add(2) | add(1)", "8"],
+    ]);
 }

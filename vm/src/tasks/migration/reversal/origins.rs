@@ -9,17 +9,19 @@ use crate::program::WorkerDefinition;
 use js::bytecode::Instruction;
 use js::bytecode::standard::FileOrigin;
 use js::data::Data;
+use js::data::value::HeapId;
 use js::image::{Intrinsic, Key, Slot};
 
 /// The properties that a `migrate` function and its helpers name.
 #[derive(Default)]
-pub(super) struct Mentions {
-    pub(super) read: BTreeSet<String>,
+pub(in super::super) struct Mentions {
+    pub(in super::super) read: BTreeSet<String>,
+    pub(in super::super) deleted: BTreeSet<String>,
     written: BTreeSet<String>,
 }
 
 impl Mentions {
-    pub(super) fn of(unit: Unit<'_>, worker: &WorkerDefinition) -> Mentions {
+    pub(in super::super) fn of(unit: Unit<'_>, worker: &WorkerDefinition) -> Mentions {
         let mut mentions = Mentions::default();
         let mut open = Vec::from_iter(unit.roots(worker).1.and_then(|id| unit.function_of(id)));
         let mut seen = BTreeSet::new();
@@ -54,6 +56,9 @@ impl Mentions {
             Instruction::SetProperty(name) | Instruction::DefineProperty(name) => {
                 self.written.insert(key(unit.code, name));
             }
+            Instruction::DeleteProperty(name) => {
+                self.deleted.insert(key(unit.code, name));
+            }
             Instruction::ObjectLiteral(at) => {
                 let names = unit.code.templates.get(at as usize)?.iter();
                 self.written.extend(names.map(|name| key(unit.code, *name)));
@@ -63,14 +68,42 @@ impl Mentions {
         None
     }
 
-    pub(super) fn contains(&self, name: &str) -> bool {
+    pub(in super::super) fn contains(&self, name: &str) -> bool {
         self.read.contains(name) || self.written.contains(name)
     }
+}
+
+fn accesses(unit: Unit<'_>, instruction: Instruction, field: &str) -> bool {
+    let name = match instruction {
+        Instruction::GetProperty(name)
+        | Instruction::SetProperty(name)
+        | Instruction::GetSlotProperty { key: name, .. } => name,
+        // A method captures the private names that it uses.
+        Instruction::GetCapture { name, .. } if field.starts_with('#') => name,
+        _ => return false,
+    };
+    unit.code
+        .keys
+        .get(name as usize)
+        .is_some_and(|it| *it == *field)
+}
+
+/// Counts the places in the script that read or write a field of this name, outside initialisers.
+pub(super) fn count_accesses(unit: Unit<'_>, field: &str) -> usize {
+    let own = unit.functions().filter(|(_, (_, details))| {
+        details.origin == FileOrigin::Script && details.fields.is_empty()
+    });
+    let instructions = own.flat_map(|(_, (function, _))| &function.instructions);
+    instructions
+        .filter(|it| accesses(unit, **it, field))
+        .count()
 }
 
 /// The code that defines one field. It starts by loading `this`.
 pub(super) struct Initialiser<'a> {
     unit: Unit<'a>,
+    /// The function that runs it when called with the field's name.
+    pub(super) closure: HeapId,
     instructions: &'a [Instruction],
 }
 
@@ -101,7 +134,11 @@ impl<'a> Initialiser<'a> {
             let start = starts.nth(nth)?;
             let end = function.instructions.get(start.checked_sub(1)?)?.target()?;
             let instructions = function.instructions.get(start..end as usize)?;
-            Some(Initialiser { unit, instructions })
+            Some(Initialiser {
+                unit,
+                closure,
+                instructions,
+            })
         })
     }
 
@@ -112,6 +149,13 @@ impl<'a> Initialiser<'a> {
                 other => other == *this,
             })
         })
+    }
+
+    /// Returns whether it names a field.
+    pub(super) fn mentions(&self, field: &str) -> bool {
+        self.instructions
+            .iter()
+            .any(|it| accesses(self.unit, *it, field))
     }
 
     /// Returns whether it is a primitive constant with this value.
