@@ -3,13 +3,17 @@
 import { sleep } from "troupe";
 
 /** Waits before it throws a timeout. The step can then no longer resend in place, and runs its function again. */
-async function cleanUp(error) {
-  if (error.name === "TimeoutError") await sleep(1);
-  throw error;
+async function fetchWithCleanup(url, options) {
+  try {
+    return await fetch(url, options);
+  } catch (error) {
+    if (error.name === "TimeoutError") await sleep(1);
+    throw error;
+  }
 }
 
 export async function request(method, path, body, options) {
-  const response = await fetch(`https://bank.example/${path}`, { method, body: body && JSON.stringify(body), ...options }).catch(cleanUp);
+  const response = await fetchWithCleanup(`https://bank.example/${path}`, { method, body: body && JSON.stringify(body), ...options });
   if (!response.ok) throw Object.assign(new Error(`${path}: ${response.status}`), { status: response.status });
   return response.json();
 }

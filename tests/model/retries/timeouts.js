@@ -3,6 +3,7 @@ import { race, remote, sleep, step, workflow } from "troupe";
 const soon = () => AbortSignal.timeout(5000);
 const post = (path, body, signal) => fetch(`https://bank.example/${path}`, { method: "POST", body: JSON.stringify(body), signal });
 
+/** @returns {Promise<never>} */
 async function expire() {
   await sleep("5s");
   throw new Error("no answer in time");
@@ -26,6 +27,8 @@ export const Billing = workflow(async ({ timeout, options }) => {
   }, options);
   return number;
 });
+
+export const Lookup = workflow(() => step("look up", async () => (await Promise.race([fetch("https://bank.example/rates"), expire()])).status));
 
 export const Fallback = workflow(() => step("bill", () => TIMEOUTS.signal({}), { retry: { attempts: 3 }, otherwise: error => error.name }));
 

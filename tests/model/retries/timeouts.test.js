@@ -2,7 +2,7 @@
 
 import { serve } from "../mocks.js";
 import { SILENT, effects, endOf, paths, run } from "../runs.js";
-import { Billing, Budget, Fallback, Fan, Handled, Meals, RacedCall, RetryLoop, Stoppable } from "./timeouts.js";
+import { Billing, Budget, Fallback, Fan, Handled, Lookup, Meals, RacedCall, RetryLoop, Stoppable } from "./timeouts.js";
 
 const OK = { status: 200, body: "{}" };
 
@@ -16,6 +16,12 @@ describe("a timeout that the function does not handle", () => {
     const { worker, requests } = await run(Billing, { timeout, options: { idempotent: false } }, [SILENT], "1m");
     await worker.reply("Http", OK);
     expect([endOf(worker), worker.result, requests.length]).toEqual(["completed", 1, 1]);
+  });
+
+  test("resends a request that has lost a race, and gets no answer", async () => {
+    const read = await run(Lookup, undefined, [SILENT]);
+    const write = await run(Billing, { timeout: "Promise.race" }, [SILENT]);
+    expect([read.worker.result, write.worker.result, effects(write.requests, "bills")]).toEqual([200, 1, 1]);
   });
 
   test("counts as an attempt", async () => {

@@ -116,6 +116,44 @@ export const Till = actor(class {
     await step("invoice", async () => { await bank.pay(`invoice${++this.count}`); });
     await pay("last");
   }
+  async taking() {
+    let name;
+    await step("take", () => { name = this.pending.shift(); });
+    await pay("last");
+    await pay(`${name}${this.pending.length}`);
+  }
+  async guardedStep() {
+    this.status = "paying";
+    await step("pay", async () => {
+      if (this.count > 0) throw new FinalError("already paid");
+      await bank.pay("once");
+      this.count++;
+      this.status = "paid";
+    });
+    await pay("last");
+    await pay(this.status);
+  }
+  async resetting() {
+    this.count = 0;
+    const order = (this.totals.order = {});
+    await forEach(["a", "b"], name => step("item", async () => {
+      order[name] = await bank.pay(name);
+      this.count++;
+    }));
+    await pay("last");
+    await pay(`${Object.keys(order)}${this.count}`);
+  }
+  async inner() {
+    let id;
+    await step("outer", () => step("inner", async () => { id = await bank.pay("id"); }));
+    await pay("last");
+    await pay(`${id}!`);
+  }
+  async aliasing() {
+    const item = await step("add", () => this.pending[this.pending.push({}) - 1]);
+    await pay("last");
+    item.isPaid = true;
+  }
   async drawing() {
     const code = `${Date.now()} ${Math.random()} ${crypto.getRandomValues(new Uint32Array(1))}`;
     await step("store", () => bank.pay("store", code));
@@ -180,6 +218,10 @@ fn a_retry_performs_only_what_was_refused_or_undone() {
             ("notified", ["notice", "", "last"]),
             ("uuid", ["store", "", "last same"]),
             ("numbered", ["invoice1", "", "last"]),
+            ("taking", ["", "", "last a2"]),
+            ("guardedStep", ["once", "", "last paid"]),
+            ("resetting", ["a b", "", "last a,b2"]),
+            ("inner", ["id", "", "last id!"]),
             ("drawing", ["store", "", "last"]),
             ("balanced", ["", "", "last"]),
         ] {
@@ -253,6 +295,7 @@ fn a_retry_reports_what_the_changed_fields_do_to_it() {
     let mut shop = Shop::new("requests", SCRIPT);
     for (method, report) in [
         ("pushing", "repeated changes"),
+        ("aliasing", "the copy of an object"),
         ("guarded", "without reaching"),
     ] {
         shop.fail(method);

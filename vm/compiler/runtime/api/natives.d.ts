@@ -28,8 +28,11 @@ interface Scheduler {
   /** Returns their names, in the same order. That of a private field begins with `#`. */
   (operation: "fieldNames"): string[];
   (operation: "setField", name: string, value: unknown): void;
-  /** Says whether this turn repeats a completed step. If so, `revertFields` or its end undoes its changes to the fields. */
-  (operation: "repeatStep", isRepeated: boolean): void;
+  /** Returns the names and values of the variables that a function shares with the call that has created it. */
+  (operation: "variables", body: unknown): [string, unknown][];
+  (operation: "setVariable", body: unknown, name: string, value: unknown): void;
+  /** With a retry, says that this turn repeats a completed step. `revertFields` or its end then undoes its changes to older data. */
+  (operation: "repeatStep", retry: object | undefined): void;
   (operation: "revertFields"): void;
   (operation: "isConcurrent", method: string): boolean;
   /** Keeps the method that this turn has started from being rolled back by an error that it throws. */

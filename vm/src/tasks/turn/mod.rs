@@ -379,12 +379,7 @@ fn run_once(
             }
         }
         let result = end.and_then(|end| commit(&mut machine, &host, end));
-        // Searches stop early at their limit, so nothing that the turn has decided since then counts.
-        let result = machine.spend_on_scan(0).map_err(Abort::Trap).and(result);
-        let result = result.map_err(|abort| match abort {
-            Abort::Trap(trap) => Abort::from(machine.script_error(trap)),
-            other => other,
-        });
+        let result = check_limits(&mut machine, result);
         let used = machine.used();
         let used = Used {
             instructions: machine.cost() + host.changes.borrow().collector_instructions,
@@ -408,6 +403,19 @@ fn run_once(
         turn.notes.extend(lines.into_iter().map(Note::Console));
     }
     turn
+}
+
+/// Searches stop early at their limit, so nothing that a turn has decided since then counts. A trap becomes an error.
+#[inline]
+fn check_limits(
+    machine: &mut Machine<'_>,
+    result: Result<Committed, Abort>,
+) -> Result<Committed, Abort> {
+    let result = machine.spend_on_scan(0).map_err(Abort::Trap).and(result);
+    result.map_err(|abort| match abort {
+        Abort::Trap(trap) => Abort::from(machine.script_error(trap)),
+        other => other,
+    })
 }
 
 fn undone(core: &mut RunCore, abort: Abort, on_bug: OnBug, context: &TurnContext<'_>) -> Turn {

@@ -8,8 +8,8 @@ use crate::spans::Operation;
 use js::codes;
 use js::data::value::Value;
 use js::data::{Address, Data};
+use js::image::HeapNode;
 use js::image::layout::scope;
-use js::image::{HeapNode, Slot};
 use js::machine::standard::Completion;
 
 fn text_of(value: &Value<'_>) -> String {
@@ -38,6 +38,7 @@ impl<'p> Scheduler<'_, 'p> {
             "deleteSelf" => self.request_deletion(),
             "fields" => self.field_values(),
             "initialFields" => self.initial_field_values(),
+            "variables" => self.variables_of(first),
             "fieldNames" => self.field_names(),
             "revertFields" => self.revert_fields().map(|()| Value::Undefined),
             "isConcurrent" => Ok((self.setting.class)
@@ -94,9 +95,8 @@ impl<'p> Scheduler<'_, 'p> {
             [0, 1, 2, 3].map(|at| arguments.get(at).copied().unwrap_or(Value::Undefined));
         match name {
             "keepChanges" => self.changes.methods.keeps_changes = true,
-            "repeatStep" => {
-                self.changes.methods.repeats_step = Slot::from(first) == Slot::Boolean(true)
-            }
+            "repeatStep" => self.changes.methods.repeating_retry = first.as_node(),
+            "setVariable" => self.set_variable(first, second, third),
             "setField" => self.set_named_field(first, second),
             "setTask" => self.set_task(first, second),
             "endTask" => self.end_span(first.as_node(), arguments.get(1)),

@@ -1,5 +1,5 @@
-// Records the clock readings and random values that a method without a caller draws outside steps. Its completed writes may hold
-// them, so the retry of its dead letter gets the same ones up to the last write.
+// Records the clock readings and random values that a method without a caller draws outside steps. Its completed writes and its
+// fields may hold them, so the retry of its dead letter gets the same ones up to the last such change.
 
 import { currentTask } from "../tasks.ts";
 import { progressOf } from "./record.ts";
@@ -25,7 +25,7 @@ runtime.drawInMethod = function drawInMethod(source: string, fresh: unknown): un
   const earlier = all?.[at];
   const isBytes = typeof fresh === "object";
   // Once new work has begun, a loop that waits for a time must see it pass.
-  if (earlier && retry && earlier.position < retry.lastWrite && (retry.fields || !source.startsWith("clock"))) {
+  if (earlier && retry && earlier.position < retry.lastChange && (retry.fields || !source.startsWith("clock"))) {
     (progress.drawn ??= new Map()).set(place, at + 1);
     return isBytes ? runtime.decodeBase64(earlier.value as string) : earlier.value;
   }

@@ -5,6 +5,7 @@ import { canRecall } from "troupe:retries";
 import type { Frame, Task } from "../records.ts";
 import type { Progress } from "../rules.ts";
 import { countUse, scheduler } from "../tasks.ts";
+import type { Changes } from "./changes.ts";
 import type { Draw } from "./draws.ts";
 import type { Retry } from "./retries.ts";
 
@@ -31,8 +32,8 @@ export interface Entry {
   generation?: number;
   /** The contents of a write outside steps, or their digest. */
   contents?: string;
-  /** Its result, or what a step needs to run again, or both. */
-  data?: Progress & { result?: [unknown] };
+  /** Its result, or what a step needs to run again, and the changes that a step has made. */
+  data?: Progress & { result?: [unknown]; changes?: Changes };
   bytes: number;
   /** Whether the method has failed with its error. */
   isCause?: boolean;
@@ -40,10 +41,8 @@ export interface Entry {
   isInner?: boolean;
   /** Whether it is a step that has fetched an access token. */
   hasToken?: boolean;
-  /** The fingerprints of the values that a step has assigned to fields, by their names. */
-  assigned?: Map<string, string>;
-  /** The values at its start of the fields that it has counted up or down. */
-  counters?: Map<string, number>;
+  /** Whether it is a step that has changed a field. */
+  hasChangedFields?: boolean;
 }
 
 /** Plain data, which a dead letter can hold. */
@@ -60,7 +59,7 @@ interface MethodRecord {
   /** The values that it has drawn outside steps, by their place and source, and their size. */
   draws?: Map<string, Draw[]>;
   drawnLength?: number;
-  /** The fingerprints of the assigned fields when it failed. */
+  /** The fingerprints of the fields when it failed. */
   fieldsAtFailure?: Map<string, string>;
   /** The amounts that its first execution has added to fields, and left there. */
   added?: Map<string, number>;

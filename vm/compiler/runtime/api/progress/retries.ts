@@ -4,8 +4,9 @@ import { FinalError } from "../errors.ts";
 import { commitDecision, requireDecision } from "../operator.ts";
 import type { Step } from "../records.ts";
 import { scheduler } from "../tasks.ts";
-import { accumulatingFields, addedSince, restoreLaterValues, subtract } from "./fields.ts";
-import type { Reassigned } from "./fields.ts";
+import { checkCopies, restoreLaterValues } from "./changes.ts";
+import type { Reassigned } from "./changes.ts";
+import { accumulatingFields, addedSince, fieldsByName, subtract } from "./fields.ts";
 import type { Entry, MethodProgress } from "./record.ts";
 
 const ROUNDING_ERROR = 1e-9;
@@ -18,6 +19,8 @@ export interface Retry {
   /** The last position of the earlier executions, and the start of their last write. */
   earlierEnd: number;
   lastWrite: number;
+  /** The start of their last write, or of a later step that has changed a field. */
+  lastChange: number;
   /** The record's `fullSince` before this execution. */
   unrecordedSince: number | undefined;
   /** The entry with which the method has failed, or else its last failed one. */
@@ -33,7 +36,11 @@ export interface Retry {
   leftOut?: Set<Entry>;
   /** The fields at its start. Set until it gets beyond the completed work. */
   fields: unknown[] | undefined;
+  /** Their values at its start. */
+  inherited: Map<string, unknown>;
   reassigned: Map<string, Reassigned>;
+  /** The objects that it has got from skipped steps which have changed fields, with their fingerprints. */
+  copies: Map<unknown, string>;
   /** The amounts that it has added to fields a second time, until an operator has decided about them, and that decision. */
   doubled?: Map<string, number>;
   decision?: Promise<void>;
@@ -52,6 +59,7 @@ export function beginRetry(progress: MethodProgress, method: string): void {
     label: `method "${method}"`,
     earlierEnd: positions,
     lastWrite: writes.at(-1)?.start ?? 0,
+    lastChange: all.findLast(it => it.hasEffect || it.hasChangedFields)?.start ?? 0,
     unrecordedSince: fullSince,
     failure,
     reaction,
@@ -59,7 +67,9 @@ export function beginRetry(progress: MethodProgress, method: string): void {
     labels: new Set(all.map(it => it.label)),
     unreached: new Set(writes.filter(it => !it.isInner && it.start <= (failure?.start ?? Infinity))),
     fields: accumulatingFields(),
+    inherited: fieldsByName(),
     reassigned: new Map(),
+    copies: new Map(),
   };
 }
 
@@ -122,6 +132,7 @@ export function endRetry(progress: MethodProgress): void {
   }
   checkFields(progress);
   if (retry.doubled) reportRepeatedChanges(retry);
+  checkCopies(progress);
   restoreLaterValues(progress);
 }
 

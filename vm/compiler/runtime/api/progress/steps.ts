@@ -7,7 +7,8 @@ import { KEY_LIFETIME, option } from "../options.ts";
 import type { Step } from "../records.ts";
 import { mayHaveActed, rulesOf } from "../rules.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
-import { beginRepetition, endRepetition, noteAssignments } from "./fields.ts";
+import { changesSince, endRepetition, restoreChanges, surroundingsOf } from "./changes.ts";
+import type { Changes } from "./changes.ts";
 import { beginEntry, endEntry, keepData, noteError } from "./record.ts";
 import type { Entry, MethodProgress } from "./record.ts";
 import { PASSED_OVER, askAboutDoubled, askToRepeat, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
@@ -22,43 +23,42 @@ export function beginStep(progress: MethodProgress, step: Step): void {
   if (!entry) return;
   entry.generation = step.generation;
   if (step.caller.step) entry.isInner = true;
-  if (step.repetition) beginRepetition(step.repetition.earlier);
-  else step.fields = scheduler("fields");
+  if (step.repetition) scheduler("repeatStep", progress.retry);
+  else step.before = surroundingsOf(step.source ?? step.body);
 }
 
 /**
  * Keeps the requests of a step, with which its function can run again, or else its result. Running again shows whether it still
- * means the same writes, and repeats its assignments to variables.
+ * means the same writes. A step that has changed a field is skipped instead, because it would meet its own changes.
  */
-function keepOutcome(progress: MethodProgress, entry: Entry, step: Step): void {
+function keepOutcome(progress: MethodProgress, entry: Entry, step: Step, changes: Changes | undefined): void {
   // Inner steps must be called again, so that a saga gets their undos.
   const hasInnerUndos = step.caller.saga !== undefined && (step.log ?? step.journal)!.steps !== undefined;
   const canSkip = entry.state === "completed" && !isInLoop(step) && !hasInnerUndos;
-  const keepResult = (): boolean => canSkip && keepData(progress, entry, { result: [step.value] });
+  const keepResult = (): boolean => canSkip && keepData(progress, entry, { result: [step.value], changes });
+  if (changes && (entry.hasEffect || !step.hasToken) && keepResult()) {
+    entry.hasChangedFields = true;
+    return;
+  }
+  // A function that runs again assigns its variables itself.
+  const ofFields = changes && { fields: changes.fields, variables: [] };
   if (entry.hasEffect) {
-    const log = rulesOf(step).progressOf(step, true);
-    const hasBoth = canSkip && step.value !== undefined && keepData(progress, entry, { ...log, result: [step.value] });
-    if (!hasBoth && !keepData(progress, entry, log)) keepResult();
-  } else if (step.value !== undefined && !step.hasToken) {
-    keepResult();
+    if (!keepData(progress, entry, { ...rulesOf(step).progressOf(step, true), changes: ofFields })) keepResult();
+  } else if (step.value === undefined || step.hasToken || !keepResult()) {
+    if (ofFields) keepData(progress, entry, { changes: ofFields });
   }
 }
 
-function recordFields(progress: MethodProgress, entry: Entry, step: Step): void {
-  const { repetition, fields } = step;
-  step.repetition = step.fields = undefined;
-  if (!repetition) {
-    if (fields && entry.state === "completed") noteAssignments(entry, fields, step.source ?? step.body);
-  } else if (repetition.resumes === resumes) {
-    const { assigned, counters, data } = repetition.earlier;
-    endRepetition(progress, repetition.earlier);
-    Object.assign(entry, { assigned, counters });
-    // It may have computed another result from fields that have changed since.
-    if (data?.result && entry.state === "completed" && entry.hasEffect) step.value = copyOf(data.result[0]);
-  } else {
-    // An operator has let it make other writes, so its changes are new too.
-    scheduler("repeatStep", false);
-  }
+/** Returns the changes of a step's first execution, and undoes those of a repetition. */
+function takeChanges(progress: MethodProgress, step: Step): Changes | undefined {
+  const { repetition, before } = step;
+  step.repetition = step.before = undefined;
+  const hasInnerSteps = (step.log ?? step.journal)?.steps !== undefined;
+  if (!repetition) return before && step.state === "completed" ? changesSince(before, step.source ?? step.body, hasInnerSteps) : undefined;
+  // If an operator has let it make other writes, its changes are new too.
+  if (repetition.resumes === resumes) endRepetition(progress, repetition.changes);
+  else scheduler("repeatStep", undefined);
+  return repetition.changes;
 }
 
 /** Records that a step has ended or was undone. A keyed step has a record of its own, and counts only as a write. */
@@ -73,9 +73,9 @@ export function recordStep(progress: MethodProgress, step: Step): void {
   const isLogin = step.hasToken === true && log?.requests.length === 1;
   endEntry(progress, entry, isCompleted ? "completed" : "failed", !isLogin && mayHaveActed(step));
   if (step.hasToken) entry.hasToken = true;
-  recordFields(progress, entry, step);
+  const changes = takeChanges(progress, step);
   if (step.state === "refused") noteError(step.value, step.id);
-  if (log && step.options.key === undefined) keepOutcome(progress, entry, step);
+  if (log && step.options.key === undefined) keepOutcome(progress, entry, step, changes);
 }
 
 /** Without its requests, a step that may have acted can run again only while its receivers recognise the repetition. */
@@ -90,8 +90,12 @@ function complete(step: Step, [value]: [unknown]): void {
 }
 
 function restoreEntry(progress: MethodProgress, step: Step, entry: Entry): void {
-  const { result, ...log } = copyOf(entry.data ?? {});
-  if (result && !log.log && !log.storedJournal) return entry.hasEffect || precedesWrite(progress.retry!, entry) ? complete(step, result) : undefined;
+  const { result, changes, ...log } = copyOf(entry.data ?? {});
+  if (result) {
+    if (!entry.hasEffect && !entry.hasChangedFields && !precedesWrite(progress.retry!, entry)) return;
+    if (changes) restoreChanges(progress, step.source ?? step.body, changes);
+    return complete(step, result);
+  }
   Object.assign(step, log);
   // The method fetches its tokens again, so the credentials of its requests change.
   const journal = progress.record.hasTokens ? step.storedJournal : undefined;
@@ -127,7 +131,8 @@ export async function restoreStep(progress: MethodProgress, step: Step): Promise
   }
   restoreEntry(progress, step, entry);
   if (step.state === "completed" && !entry.hasEffect) endUse(step, false);
-  // Without a write to compare, a position in a loop may stand for another item. A new token must replace the stored one.
-  const isSame = entry.hasEffect || !(isInLoop(step) || entry.hasToken);
-  if (step.state !== "completed" && entry.state === "completed" && isSame && !retry.leftOut?.has(entry)) step.repetition = { earlier: entry, resumes };
+  // Without a write to compare, a position in a loop may stand for another item, and a new result or token needs its changes.
+  const isSame = entry.hasEffect || !(isInLoop(step) || entry.hasToken || entry.data?.result);
+  if (step.state === "completed" || entry.state !== "completed" || !isSame || retry.leftOut?.has(entry)) return;
+  step.repetition = { retry, changes: entry.data?.changes, resumes };
 }

@@ -33,9 +33,15 @@ function withKey(request: Request): unknown {
   return { ...(message as Message), headers };
 }
 
+/** The retry of a dead letter sends the last reads of a completed step again, so their answers continue its repetition. */
+function continueRepetition({ step }: Request): void {
+  if (step.repetition?.resumes === resumes) scheduler("repeatStep", step.repetition.retry);
+}
+
 function receivePart(request: Request, part: unknown): void {
   const { state } = request;
   if (state.is !== "open") return;
+  continueRepetition(request);
   if (request.type === "http") {
     const parts = (state.parts ??= { all: [], bytes: 0 });
     for (const chunk of (part as { chunks?: unknown[] }).chunks ?? []) {
@@ -51,6 +57,7 @@ function receive(request: Request, call: Promise<unknown>, value: unknown, isThr
   const { state, step } = request;
   // An operator has decided in the meantime.
   if (state.is !== "open" || state.call !== call) return;
+  continueRepetition(request);
   // The script has closed the response before its end.
   if (state.parts && value === null) {
     state.parts.all = undefined;

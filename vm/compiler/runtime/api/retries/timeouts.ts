@@ -3,7 +3,9 @@
 // The function has already unwound when that becomes known, so the VM discards the turn. It repeats the turn after `timedOut`,
 // which postpones the timer. The function then still waits for the request, as it does after a status of 503.
 
+import { option } from "../options.ts";
 import { scheduler } from "../tasks.ts";
+import { timeOut } from "./attempts.ts";
 import { attemptsOf } from "./backoff.ts";
 import { restart } from "./clock.ts";
 import { transientRequest } from "./failures.ts";
@@ -27,10 +29,16 @@ function canResend({ step, journal }: Try, { state, failures }: Request): boolea
   return state.is === "open" && !state.parts && failures + journal.failures + 1 < attemptsOf(step);
 }
 
+/** Another try also repeats a read that the function has given up on, such as that of the first of two mirrors. */
+function hasAlternative({ journal, missed }: Try, request: Request): boolean {
+  return request.isRead && missed?.some(it => it.isRead && it.state.is !== "open" && it.position > journal.lastWrite) === true;
+}
+
 /** Returns only if a transient failure of the function needs another try. */
 export function withdrawTimeout(current: Try): void {
   const request = transientRequest(current);
   if (current.step.options.rerun || current.timerFiredAt !== Date.now() || !request || !canResend(current, request)) return;
+  if (hasAlternative(current, request)) return;
   const timeout: Timeout = { position: request.position, delay: current.timerDelay!, isAborted: (request.state as Open).isRecalled === true };
   scheduler("withdrawTimeout", current, JSON.stringify(timeout));
 }
@@ -41,6 +49,7 @@ function beginPause(current: Try, request: Request, isAborted: boolean): void {
   // A cancellation also interrupts the code that waits for the request.
   listener.pause = runtime.runIn(current.scope!, () => awaitBackoff(listener, request, Date.now())).catch(() => {});
   if (isAborted) recall(request);
+  else timeOut(request);
 }
 
 runtime.timedOut = function timedOut(current: Try, details: string): void {
@@ -51,6 +60,9 @@ runtime.timedOut = function timedOut(current: Try, details: string): void {
   const { startedAt } = late.state;
   // Holding the clock also postpones the timeouts of concurrent requests, which would otherwise be resent one after another.
   const isEquallyLate = (it: Request): boolean => it.kind === late.kind && canResend(current, it) && (it.state as Open).startedAt <= startedAt;
-  restart(current, delay);
-  for (const request of current.waiting.filter(isEquallyLate)) beginPause(current, request, isAborted);
+  // The timer may be only the last of a chain that polls a deadline.
+  restart(current, Math.max(delay, Date.now() - Math.max(startedAt, current.heldUntil)));
+  // Another request may have a longer timeout, so it is withdrawn only if a resend is harmless.
+  const mayResendAll = late.isRead || option(current.step, "idempotent") !== false;
+  for (const request of mayResendAll ? current.waiting.filter(isEquallyLate) : [late]) beginPause(current, request, isAborted);
 };

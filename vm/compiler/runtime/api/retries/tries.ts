@@ -187,13 +187,14 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   if (isCancellation(error) || isCancellation((error as Error | undefined)?.cause)) noteCancelledTask(current);
   noteRetry(current);
   const request = verdict === "declined" ? current.last : (transientRequest(current) ?? current.waiting.find(isInDoubt) ?? current.waiting[0]);
+  // The request has counted the failure that the function has seen, but not a timeout. Cancelling the try may end its attempt.
+  const isCounted = request?.failures && outcomeOf(request)?.failure;
   dismiss(error);
   await cancelTry(current);
   if (verdict === "refusal") throw mark(error, verdict, frame);
   if (verdict === "restart" || verdict === "bug") return undefined;
   if (verdict === "stuck") return await askAboutResult(current, `cannot finish: ${messageOf(error)}`);
-  // The request has counted the failure that the function has seen, but not a timeout.
-  journal.failures += (request?.failures ?? 0) + (request?.failures && outcomeOf(request)?.failure ? 0 : 1);
+  journal.failures += (request?.failures ?? 0) + (isCounted ? 0 : 1);
   journal.isRenewed = false;
   if (verdict !== "declined" && journal.failures < attemptsOf(step)) {
     step.hasBackedOff = true;

@@ -1,7 +1,8 @@
-//! Keeps a completed step from changing the instance's fields a second time when its method is retried.
+//! Lets `runtime/api/progress` read and set the instance's fields and the variables that a step's function assigns, so
+//! that the retry of a dead letter can skip the step.
 //!
-//! The step's function runs again, against its recorded answers, in turns of its own. A turn works on copies of the nodes
-//! that it writes, so the stored heap still has the fields as they were. `runtime/api/progress/fields.ts` calls this.
+//! A completed step that must run again does so in turns of its own. A turn works on copies of the nodes that it writes,
+//! so the stored heap still has the fields as they were, and the step's changes can be undone.
 
 use std::collections::BTreeSet;
 
@@ -76,6 +77,48 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
+    /// Returns the names and the nodes of the variables that a function shares with the call that has created it.
+    fn shared_variables(&self, function: Value<'p>) -> Vec<(Slot, HeapId)> {
+        let code = self.machine.code;
+        let closure = self.machine.node_of(&function, Class::Closure);
+        let closure = closure.map(|id| self.machine.node(id));
+        let details = closure.and_then(|it| code.details(FunctionIndex(it.word)));
+        let Some((closure, details)) = closure.zip(details) else {
+            return Vec::new();
+        };
+        let first_own = self.machine.heap.nodes.base().nodes.len() as u32;
+        let captures = details.captures.iter().zip(closure.slots.iter());
+        let variables = captures.filter_map(|(name, slot)| match slot {
+            Slot::Variable(id) if id.index() >= first_own => {
+                Some((Slot::from(code.keys.get(*name as usize)?.clone()), *id))
+            }
+            _ => None,
+        });
+        variables.collect()
+    }
+
+    /// Implements the operation `variables`.
+    pub(crate) fn variables_of(&mut self, function: Value<'p>) -> Completion<'p> {
+        let mut all = Vec::new();
+        for (name, variable) in self.shared_variables(function) {
+            let value = self.machine.node(variable).slot(0).clone();
+            // Reading a variable before its declaration must remain an error.
+            if value != Slot::Empty {
+                all.push(Slot::from(self.machine.array_of(vec![name, value])?));
+            }
+        }
+        self.machine.array_of(all).map(Value::Node)
+    }
+
+    /// Implements the operation `setVariable`.
+    pub(crate) fn set_variable(&mut self, function: Value<'p>, name: Value<'p>, value: Value<'p>) {
+        let name = Slot::from(name);
+        let mut variables = self.shared_variables(function).into_iter();
+        if let Some((_, variable)) = variables.find(|(other, _)| *other == name) {
+            self.machine.node_mut(variable).set_slot(0, value);
+        }
+    }
+
     /// Notes whether the timer of this turn continues a step that is being repeated.
     pub(crate) fn note_repeated_step(&mut self, timer_scope: Option<HeapId>) {
         if !self.accounts_for_methods() || self.ledger().messages.is_empty() {
@@ -86,7 +129,8 @@ impl<'p> Scheduler<'_, 'p> {
         let task = tasks.find_map(|id| machine.node(id).slot(scope::TASK).as_node());
         let step = task.and_then(|task| property(machine, task, "step")?.as_node());
         let repetition = step.and_then(|step| property(machine, step, "repetition")?.as_node());
-        self.changes.methods.repeats_step = repetition.is_some();
+        self.changes.methods.repeating_retry =
+            repetition.and_then(|it| property(machine, it, "retry")?.as_node());
     }
 
     /// Returns whether a node holds data of the script. The state of a package's client or queue must stay consistent with
@@ -113,10 +157,11 @@ impl<'p> Scheduler<'_, 'p> {
         is_data && details.is_none_or(|it| it.origin == FileOrigin::Script)
     }
 
-    /// Undoes this turn's changes to the fields and to the data that they hold, if it has repeated a step.
+    /// Undoes this turn's changes to the fields and to the data that they hold, if it has repeated a step. Nodes are
+    /// numbered by age, and those that the retry has created lack the changes of the first execution.
     pub(crate) fn revert_fields(&mut self) -> Result<(), Trap> {
-        let repeats_step = std::mem::take(&mut self.changes.methods.repeats_step);
-        let Some(stored) = self.setting.tasks.filter(|_| repeats_step) else {
+        let retry = self.changes.methods.repeating_retry.take();
+        let Some((stored, retry)) = self.setting.tasks.zip(retry) else {
             return Ok(());
         };
         let written: BTreeSet<u32> = self.machine.heap.nodes.written_indices().collect();
@@ -137,7 +182,7 @@ impl<'p> Scheduler<'_, 'p> {
             if id == stored.root {
                 // Its flags belong to the scheduler.
                 self.machine.node_mut(id).properties = before.properties.clone();
-            } else if written.contains(&id.index()) {
+            } else if id.index() < retry.index() && written.contains(&id.index()) {
                 *self.machine.node_mut(id) = before.clone();
             }
         }

@@ -21,8 +21,8 @@ pub(super) struct MethodChanges {
     pub(super) earlier_progress: Option<Data>,
     /// Whether that method has called `keepChanges`.
     pub(super) keeps_changes: bool,
-    /// Whether the turn runs the function of a step that had completed before its method became a dead letter.
-    pub(super) repeats_step: bool,
+    /// The record of a dead letter's retry, if the turn runs the function of a step that had completed before.
+    pub(super) repeating_retry: Option<HeapId>,
 }
 
 impl Scheduler<'_, '_> {
