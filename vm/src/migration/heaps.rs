@@ -10,7 +10,7 @@ use crate::program::{Program, WorkerDefinition};
 use crate::protocol::migration::Blocker;
 use crate::protocol::{Effect, RunCore, TurnContext, Used};
 use crate::tasks::migration::{
-    MovedTasks, TaskPlan, foreign_plan, without_handlers, without_package_timers,
+    MovedTasks, TaskPlan, after_handlers, foreign_plan, without_handlers, without_package_timers,
 };
 use crate::tasks::{Tasks, migration};
 use crate::worker::Worker;
@@ -49,8 +49,13 @@ pub(super) fn migrate(
         (Err(reason), Some(tasks))
             if worker.has_running_handler() && tasks.kind.has_lasting_fields() =>
         {
+            let rest = if context.semantics.routes_actors() {
+                after_handlers(tasks)
+            } else {
+                without_handlers(tasks)
+            };
             let idle = Worker {
-                tasks: Some(Box::new(without_handlers(tasks))),
+                tasks: Some(Box::new(rest)),
                 ..worker.clone()
             };
             move_heap(&idle)?;

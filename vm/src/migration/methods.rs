@@ -1,6 +1,6 @@
 //! The running methods of an actor, which decide when it can move.
 
-use crate::tasks::migration::without_handlers;
+use crate::tasks::migration::after_handlers;
 use crate::worker::Worker;
 
 impl Worker {
@@ -23,7 +23,7 @@ impl Worker {
     pub fn without_handlers(&self) -> Worker {
         let tasks = self.tasks.as_deref();
         Worker {
-            tasks: tasks.map(|tasks| Box::new(without_handlers(tasks))),
+            tasks: tasks.map(|tasks| Box::new(after_handlers(tasks))),
             ..self.clone()
         }
     }

@@ -174,3 +174,45 @@ fn a_failing_undo_is_found_at_its_line() {
     await_backoff(&shop, "a", 1);
     assert_eq!(retrying(&shop), 1);
 }
+
+#[test]
+fn a_method_that_retries_or_is_suspended_can_be_renamed_or_removed() {
+    let (bank, options) = failing_bank();
+    let source = "import { actor, step } from 'troupe';
+const post = async () => (await fetch('http://BANK/', { method: 'POST' })).json();
+export const Till = actor(class {
+  sum = 0;
+  read() { return this.sum; }
+  async plain() { await post(); }
+  async stepped() { await step('pay', post, { retry: { backoff: '1h', most: '1h' } }); }
+  async spent() { await step('book', post, { retry: { attempts: 2, backoff: 1 } }); }
+}, {});"
+        .replace("BANK", &bank.host());
+    let shop = Shop::with_options(&source, &options);
+    for method in ["plain", "stepped", "spent"] {
+        shop.troupe(&format!("send Till/{method} {method}"))
+            .expect_code(0);
+    }
+    until("the failures", TIMEOUT, || {
+        let page = shop.troupe("problems -o json").json();
+        let groups = page["problems"].as_array().unwrap().iter();
+        let count: u64 = groups.map(|it| it["instances"].as_u64().unwrap()).sum();
+        (count == 3).then_some(())
+    });
+    let lines = source.lines().filter(|it| !it.starts_with("  async"));
+    std::fs::write(
+        shop.1.path().join("shop.js"),
+        Vec::from_iter(lines).join("\n"),
+    )
+    .unwrap();
+    shop.troupe("deploy shop.js --dry-run").expect_code(0);
+    let renamed = source
+        .replace("async plain", "async a")
+        .replace("async stepped", "async b")
+        .replace("async spent", "async c")
+        .replace(
+            "{});",
+            "{ formerly: { a: 'plain', b: 'stepped', c: 'spent' } });",
+        );
+    shop.deploy(&renamed).expect_code(0);
+}

@@ -6,7 +6,7 @@ use super::script::Unit;
 use crate::program::{Program, WorkerDefinition};
 use crate::protocol::migration::Blocker;
 use crate::tasks::Tasks;
-use crate::tasks::table::Timer;
+use crate::tasks::table::{Anchors, Timer};
 use js::data::value::HeapId;
 use js::image::Class;
 use js::image::layout::{coroutine, promise, scope, wait};
@@ -30,21 +30,34 @@ pub(super) fn check_concurrency(tasks: &Tasks, new: &WorkerDefinition) -> Result
     }
 }
 
+/// Returns whether a scope belongs to none of the running handlers.
+fn is_outside_handlers(tasks: &Tasks, inner: Option<HeapId>) -> bool {
+    let parent = |id: &HeapId| tasks.node(*id)?.slot(scope::PARENT).as_node();
+    let handlers = &tasks.table().handlers;
+    let mut scopes = std::iter::successors(inner, parent).take(SCOPES_MAX);
+    !scopes.any(|id| handlers.iter().any(|handler| handler.scope == id))
+}
+
+/// Like [`without_handlers`], but also without the records that end with the handlers. Each names a scope, from which
+/// the code of its handler can be reachable.
+pub(crate) fn after_handlers(tasks: &Tasks) -> Tasks {
+    let is_outside = |scope: Option<HeapId>| is_outside_handlers(tasks, scope);
+    let mut idle = without_handlers(tasks);
+    let table = Arc::make_mut(idle.table.get_or_insert_default());
+    table.key_logs.retain(|log| is_outside(Some(log.scope)));
+    table.anchors = Anchors::default();
+    let ledger = &mut table.ledger;
+    ledger.spaces.retain(|space| is_outside(space.scope));
+    ledger.requests.retain(|sent| is_outside(sent.scope));
+    ledger.messages.clear();
+    idle
+}
+
 /// Returns a copy without the work of the running handlers. It only serves to predict whether the run can migrate once
 /// they have finished.
 pub(crate) fn without_handlers(tasks: &Tasks) -> Tasks {
     let field = |id: HeapId, at: usize| tasks.node(id)?.slot(at).as_node();
-    let is_outside = |inner: Option<HeapId>| {
-        let mut scopes =
-            std::iter::successors(inner, |id| field(*id, scope::PARENT)).take(SCOPES_MAX);
-        !scopes.any(|id| {
-            tasks
-                .table()
-                .handlers
-                .iter()
-                .any(|handler| handler.scope == id)
-        })
-    };
+    let is_outside = |scope: Option<HeapId>| is_outside_handlers(tasks, scope);
     let scope_of = |promise: HeapId| field(field(promise, promise::WAIT)?, wait::SCOPE);
     let mut table = tasks.table().clone();
     table.handlers.clear();

@@ -59,7 +59,7 @@ use script::{Script, Unit};
 
 pub(crate) use check::{Decision, INSTRUCTIONS_MAX, Move, Past, RunState, TaskChecker};
 pub(crate) use fresh::outdated_constants;
-pub(crate) use handlers::{without_handlers, without_package_timers};
+pub(crate) use handlers::{after_handlers, without_handlers, without_package_timers};
 pub(crate) use plan::TaskPlan;
 pub(crate) use reversal::aside_changes;
 pub(crate) use waits::{unmatched_waits, waits};
