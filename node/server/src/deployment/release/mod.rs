@@ -203,6 +203,10 @@ impl Deployment {
             deploy.postponed = followed.postponed;
         }
         Box::pin(self.report(&mut deploy)).await;
+        // `troupe dev` deploys whenever a file is saved, and nobody rolls that back.
+        if matches!(&request.source, Source::Scripts(scripts) if scripts.requires_decisions) {
+            deploy.report_unchanged(&self.gateway.system());
+        }
         Ok(deploy)
     }
 

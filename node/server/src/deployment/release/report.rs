@@ -118,6 +118,34 @@ impl Deploy {
         workflows
     }
 
+    /// Reports the projects for which a deploy has recorded no release, because a rollback then undoes an earlier change.
+    pub(super) fn report_unchanged(&mut self, system: &SystemState) {
+        for (project, number) in &self.releases {
+            let release = system.release(&self.namespace, project, *number);
+            let Some(release) = release.filter(|it| it.version <= self.checked_at) else {
+                continue;
+            };
+            let rollback = match release.previous {
+                Some(previous) => {
+                    format!(
+                        "would undo the earlier release {number}, and restore release {previous}"
+                    )
+                }
+                None => "has no release to return to".to_owned(),
+            };
+            let line = format!(
+                "nothing that is deployed of {project} has changed, so this deploy records no release; `troupe \
+                 rollback` {rollback}"
+            );
+            // If the source has lost a worker, the user expects a change.
+            if self.obsolete.is_empty() {
+                self.notes.push(line);
+            } else {
+                self.warnings.push(line);
+            }
+        }
+    }
+
     /// Returns the newest release of the changed projects that has a program.
     fn release_with(&self, system: &SystemState, program: ProgramId) -> Option<u64> {
         let projects = self.releases.keys();

@@ -32,7 +32,8 @@ fn a_rollback_restores_the_workers_and_webhooks_of_a_release_once() {
     shop.expect("shop", "deploy", 0, "shop is at release 1");
     shop.write_till(10);
     shop.expect("shop", "deploy workers/till.js", 0, "release 2");
-    shop.expect("shop", "deploy", 0, "release 2");
+    let undone = "records no release; `troupe rollback` would undo the earlier release 2, and restore release 1";
+    shop.expect("shop", "deploy", 0, undone);
     shop.write_till(100);
     shop.write_job("shop/workers/jobs.js", "Report");
     let webhook = r#""webhooks": { "paid": { "worker": "Till", "type": "add", "scheme": "stripe", "secret": "HOOK" } }, "edition""#;
