@@ -31,7 +31,10 @@ pub const TYPES: &str = include_str!("../types/troupe.d.ts");
 /// The contents of `troupe-testing.d.ts`: TypeScript declarations for the test API.
 pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
-pub use deploy_checks::{CallSite, CallSites, KeyedSteps, call_sites, keyed_steps, upgrade_calls};
+pub use deploy_checks::{
+    CallSite, CallSites, InputReads, KeyedSteps, call_sites, input_reads, keyed_steps,
+    upgrade_calls,
+};
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use modules::{FileError, Files, Rejected};
 pub use runtime::{LinkedFiles, link};

@@ -5,6 +5,7 @@
 //! there are many, a deploy checks a sample, and leaves the visits to a job.
 
 mod decisions;
+mod inputs;
 mod routes;
 
 use std::collections::BTreeMap;

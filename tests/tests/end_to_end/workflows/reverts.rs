@@ -139,3 +139,22 @@ export const Order = workflow(class {
         assert_eq!(shop.await_status(order, "completed")["result"], price);
     }
 }
+
+#[test]
+fn a_renamed_property_of_the_input_of_a_loop_needs_a_fallback() {
+    let source = |period: &str| {
+        format!(
+            "import {{ sleep, upgrade, workflow }} from 'troupe';
+export const Plan = workflow(async input => {{ for (;;) {{ await sleep({period}); await upgrade(); }} }});"
+        )
+    };
+    let shop = Shop::with(&source("input.period"));
+    shop.troupe(r#"start Plan --key 1 --input {"period":"1d"} --wait turn"#)
+        .expect_code(0);
+    let refused = shop.deploy(&source("input.interval")).expect_code(1);
+    refused.reports(&["(such as 1)", "`input.interval ?? input.period`"]);
+    let defaulted = shop.deploy(&source("input.interval ?? 5")).expect_code(0);
+    defaulted.reports(&["warning: Plan reads `interval`"]);
+    let kept = shop.deploy(&source("input.interval ?? input.period"));
+    assert!(!kept.expect_code(0).stderr.contains("reads `interval`"));
+}

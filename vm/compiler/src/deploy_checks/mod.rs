@@ -1,9 +1,11 @@
 //! Reads from the sources of a program what a deploy must check.
 
 mod call_sites;
+mod inputs;
 mod keyed_steps;
 mod upgrades;
 
 pub use call_sites::{CallSite, CallSites, call_sites};
+pub use inputs::{InputReads, input_reads};
 pub use keyed_steps::{KeyedSteps, keyed_steps};
 pub use upgrades::upgrade_calls;

@@ -39,6 +39,9 @@ impl Deployment {
                 Box::pin(self.check_moves(moves, deploy.is_dry_run())).await?;
             deploy.migrations = previews;
             problems.extend(undecided);
+            let inputs = Box::pin(self.check_inputs(moves)).await?;
+            problems.extend(inputs.problems);
+            deploy.warnings.extend(inputs.warnings);
             let outdated = Box::pin(self.outdated_constants(moves)).await?;
             deploy.warnings.extend(outdated);
             let returning = Box::pin(self.returning_variables(moves)).await?;

@@ -72,7 +72,7 @@ pub use programs::{
     ContentsOf, ProgramsInUse, RecentPrograms, RunningByProgram, SharedProgram, SystemVersion,
 };
 pub use records::{DetailedHistory, ProblemMembers};
-pub use routes::{ActiveRoute, CheckRoute, SetAsideNames};
+pub use routes::{ActiveRoute, CheckRoute, InputSearch, OutdatedInput, SetAsideNames};
 pub use story_calls::{CallNames, StoryCalls};
 
 /// A read-only query on a shard's state.

@@ -48,6 +48,46 @@ query!(SetAsideNames -> BTreeSet<String>, tags(177, 177), long, |this, gateway, 
     Ok(names)
 });
 
+/// Searches the first page of a worker's instances for a run whose input has one property and lacks another.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OutdatedInput {
+    /// The worker.
+    pub name: Address,
+    /// The program of the runs.
+    pub program: ProgramId,
+    /// The properties of which the input has one.
+    pub present: BTreeSet<String>,
+    /// The property that it lacks.
+    pub absent: String,
+}
+
+/// The result of [`OutdatedInput`].
+#[derive(Debug, Serialize, Deserialize)]
+pub enum InputSearch {
+    /// The run with this key has such an input.
+    Found(String),
+    /// No run has.
+    Absent,
+    /// The page has none, but further instances may exist.
+    Incomplete,
+}
+
+query!(OutdatedInput -> InputSearch, tags(178, 178), long, |this, gateway, reader| {
+    let views = query::instances(reader, this.name.namespace(), Some(&this.name), None, PAGE)?;
+    let runs = views.iter().filter(|it| it.status == InstanceStatus::Running && it.program == this.program);
+    for view in runs {
+        let decode = || query::decoded_program(reader, view.program);
+        if let Some(program) = gateway.programs.get(view.program, decode)?
+            && let Some(worker) = query::run(&program, view)?
+            && worker.config().property(&this.absent).is_none()
+            && this.present.iter().any(|it| worker.config().property(it).is_some())
+        {
+            return Ok(InputSearch::Found(view.address.key().unwrap_or_default().to_owned()));
+        }
+    }
+    Ok(if views.len() < PAGE { InputSearch::Absent } else { InputSearch::Incomplete })
+});
+
 /// Predicts for a page of actors where a route takes them once they are idle. It replays no running method.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct CheckRoute {

@@ -150,7 +150,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         Mailbox Links RequestBodies SendTimes Deploys LatestRun
         Find ListRows Problems Minutes CountLetters BacklogOf OpenRequests DetailedHistory ProblemMembers
         ContentsOf SharedProgram RecentPrograms ProgramsInUse RunningByProgram ActiveRoute CheckRoute SystemVersion
-        SetAsideNames OldCallers RequestCounts StoryCalls EarlyMessages
+        SetAsideNames OutdatedInput OldCallers RequestCounts StoryCalls EarlyMessages
     }
 }
 
