@@ -177,8 +177,9 @@ impl Deployment {
                     instances,
                     examples: Vec::new(),
                     why: format!(
-                        "the restored release lacks this actor, whose instances still accept messages; `troupe kill \
-                         --all {quoted_name}` ends them",
+                        "the restored release lacks this actor, whose instances still accept messages; they keep their \
+                         data, and continue with it if you deploy the actor again; `troupe kill --all {quoted_name}` \
+                         ends them, and discards their state",
                         quoted_name = shell_word(name)
                     ),
                 });
