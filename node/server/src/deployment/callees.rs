@@ -25,6 +25,28 @@ fn own_calls(caller: &Deployed, kept: &[(String, ProgramId)]) -> Vec<CallSite> {
     sites
 }
 
+impl Deployed {
+    /// Returns whether the program contains a worker, and calls it by its name. Only a deployed name starts instances for
+    /// such calls. A child needs none, because `spawn` starts it.
+    pub(super) fn calls_copy_of(&self, name: &str) -> bool {
+        let program = &self.program;
+        if program.worker(name).is_none() {
+            return false;
+        }
+        let sites = compiler::call_sites(program);
+        if sites.children.iter().any(|(_, child)| child == name) {
+            return false;
+        }
+        let exported = program.workers().filter(|it| it.exported);
+        let reached: BTreeSet<u32> = exported
+            .flat_map(|it| program.possible_calls(&it.name))
+            .collect();
+        let is_passed_on = sites.passed_on.iter().flatten().any(|it| it == name);
+        let mut calls = sites.methods.iter().filter(|it| reached.contains(&it.end));
+        calls.any(|call| call.worker.as_ref().map_or(is_passed_on, |it| it == name))
+    }
+}
+
 impl Deployment {
     /// Describes the calls in a new program that would lose an argument, because their actor is among the `kept` workers.
     pub(super) async fn dropped_arguments(

@@ -8,6 +8,7 @@ use cluster::system::WorkerOrigin;
 use transport::Namespace;
 use vm::Edition;
 use vm::Semantics;
+use vm::source::Lookup;
 
 use super::{Deployed, Deployment, Scripts};
 use crate::gateway::GatewayError;
@@ -53,7 +54,47 @@ fn defines(programs: &[Deployed], name: &str) -> bool {
         .any(|worker| worker.name == name)
 }
 
+/// Returns whether the source still has a worker, although perhaps in no entry file.
+fn is_in_source(programs: &[Deployed], name: &str) -> bool {
+    defines(programs, name) || programs.iter().any(|each| each.calls_copy_of(name))
+}
+
 impl Deployment {
+    /// Warns of the deployed workers that have left the entry files, but that the programs still import and call.
+    pub(super) fn import_warnings(
+        &self,
+        namespace: &Namespace,
+        scripts: &Scripts,
+        programs: &[Deployed],
+    ) -> Vec<String> {
+        let system = self.gateway.system();
+        let mut warnings = Vec::new();
+        for (name, _) in self.gateway.names(namespace) {
+            if !defines(programs, &name)
+                && let Some(origin) = system.origins.get(&(namespace.clone(), name.clone()))
+                && programs.iter().any(|each| each.supersedes(origin, scripts))
+                && let Some(caller) = programs.iter().find(|each| each.calls_copy_of(&name))
+                && let Some(worker) = caller.program.worker(&name)
+                && let Some((source, _)) = caller.program.sources().file_at(worker.span.start)
+            {
+                let remedy = if source.name == caller.program.source().name {
+                    "export it".to_owned()
+                } else if scripts.is_whole_project {
+                    format!("add its file {} to `entries`", source.name)
+                } else {
+                    format!("deploy its file {} too", source.name)
+                };
+                warnings.push(format!(
+                    "{} calls {}, which no deployed file exports any more, so it stays deployed with its old code, even \
+                     with `--prune`; {remedy}",
+                    caller.file,
+                    worker.present_name()
+                ));
+            }
+        }
+        warnings
+    }
+
     /// Returns the workers that a deploy makes obsolete. Changes nothing.
     ///
     /// # Errors
@@ -168,7 +209,10 @@ impl Deployment {
         let mut obsolete = Vec::new();
         for (name, id) in self.gateway.names(namespace) {
             let recorded = system.origins.get(&(namespace.clone(), name.clone()));
-            if defines(programs, &name) || recorded.is_some_and(|origin| !is_superseded(origin)) {
+            if defines(programs, &name)
+                || recorded
+                    .is_some_and(|origin| !is_superseded(origin) || is_in_source(programs, &name))
+            {
                 continue;
             }
             let program = self.program_by(namespace, &name, id).await;
@@ -213,8 +257,8 @@ impl Deployment {
         let pruned = system.origins.iter().filter(|((within, name), origin)| {
             within == namespace
                 && origin.project.is_some()
-                && !defines(programs, name)
                 && programs.iter().any(|each| each.supersedes(origin, scripts))
+                && !is_in_source(programs, name)
         });
         pruned.map(|((_, name), _)| name.clone()).collect()
     }

@@ -283,6 +283,8 @@ impl Deployment {
         let programs = &deploy.programs;
         deploy.obsolete = self.review(namespace, scripts, programs).await?;
         deploy.removed = self.pruned(namespace, scripts, programs);
+        let imported = self.import_warnings(namespace, scripts, programs);
+        deploy.warnings.extend(imported);
         deploy.origins = self.changed_origins(namespace, scripts, programs, &deploy.removed);
         deploy.webhooks = self.declared_webhooks(namespace, programs);
         Ok(())

@@ -143,3 +143,34 @@ fn a_deploy_that_a_crash_interrupts_completes_by_itself() {
     });
     shop.expect("", "call Till/0 add 1", 0, "11 EUR");
 }
+
+#[test]
+fn an_actor_that_is_imported_and_called_is_not_pruned() {
+    let shop = Shop::new();
+    let imports = "'use edition 3'; import { actor, remote, workflow } from 'troupe';";
+    let stock = format!(
+        "{imports} export const Stock = actor(class {{ n = 0; add() {{ return ++this.n; }} }});"
+    );
+    let order = |path: &str| {
+        format!(
+            "{imports} import {{ Stock }} from '{path}';
+            export const Order = workflow(async () => remote(Stock, 1).add());"
+        )
+    };
+    shop.expect("shop", "deploy", 0, "release 1");
+    shop.write("shop/workers/stock.js", &stock);
+    shop.write("shop/workers/order.js", &order("./stock.js"));
+    shop.expect("shop", "deploy", 0, "release 2");
+    shop.expect("", "call Stock/1 add", 0, "1");
+    shop.expect("", "rollback", 1, "if you deploy the actor again");
+    shop.expect("shop", "deploy", 0, "release 4");
+
+    std::fs::remove_file(shop.directory.path().join("shop/workers/stock.js")).unwrap();
+    shop.write("shop/workers/lib/stock.js", &stock);
+    shop.write("shop/workers/order.js", &order("./lib/stock.js"));
+    for line in ["deploy", "deploy --prune"] {
+        shop.expect("shop", line, 0, "lib/stock.js to `entries`");
+    }
+    assert_eq!(shop.workers(), "Order Stock Till");
+    shop.expect("", "call Stock/1 add", 0, "2");
+}
