@@ -87,15 +87,11 @@ fn print_deployed(
     }
     migration_report::show(&response.migrated);
     response.moving.iter().for_each(print_moving);
+    super::suspended::print_leftovers(client, response);
     if has_migrated {
         // The migration report already lists the instances that keep the old program.
         response.older.clear();
     }
-    let outdated = response.older.iter().map(|older| &older.name);
-    super::suspended::print_hints(
-        client,
-        outdated.chain(response.migrated.iter().map(|migrated| &migrated.name)),
-    );
     crate::commands::services::show(&response.services);
     omit_unknown_services(response);
     for remark in remarks(client, response)? {

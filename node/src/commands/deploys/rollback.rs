@@ -1,5 +1,6 @@
 //! `troupe rollback`: reverts a project or a worker, and migrates the running instances back.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use anyhow::anyhow;
@@ -9,7 +10,7 @@ use api::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{migration_report, outcome, releases};
+use super::{migration_report, outcome, releases, suspended};
 use crate::arguments::{Output, RollbackArguments};
 use crate::client::{Client, is_transient, segment};
 use crate::output;
@@ -21,6 +22,7 @@ pub(in crate::commands) fn run(arguments: &RollbackArguments) -> anyhow::Result<
     } else {
         "rolled"
     };
+    let shows_leftovers = !arguments.dry_run && arguments.client.output != Output::Json;
     if let Some(name) = &arguments.name {
         let path = format!("/programs/{}/rollback", segment(name));
         let response: RollbackResponse = post(arguments, &path, &migrate)?;
@@ -31,12 +33,13 @@ pub(in crate::commands) fn run(arguments: &RollbackArguments) -> anyhow::Result<
             served.program,
             served.file
         );
-        return Ok(report(
-            arguments,
-            &summary,
-            &response.migrated,
-            &response.outcome,
-        ));
+        let code = report(arguments, &summary, &response.migrated, &response.outcome);
+        if shows_leftovers {
+            let mut workers = BTreeSet::from([&served.worker.name]);
+            workers.extend(response.migrated.iter().map(|it| &it.name));
+            suspended::print_leftovers_of(&Client::new(&arguments.client), &workers, &workers);
+        }
+        return Ok(code);
     }
     let request = RollbackRequest {
         project: releases::selected_project(arguments.project.as_deref())?,
@@ -51,12 +54,11 @@ pub(in crate::commands) fn run(arguments: &RollbackArguments) -> anyhow::Result<
         ))
     });
     let summary = Vec::from_iter(lines).join(", ");
-    Ok(report(
-        arguments,
-        &summary,
-        &response.migrated,
-        &response.outcome,
-    ))
+    let code = report(arguments, &summary, &response.migrated, &response.outcome);
+    if shows_leftovers {
+        suspended::print_leftovers(&Client::new(&arguments.client), &response);
+    }
+    Ok(code)
 }
 
 /// Sends the request with a key, so that a proxy can repeat it. Prints the response if JSON is selected.

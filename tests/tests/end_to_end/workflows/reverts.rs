@@ -158,3 +158,25 @@ export const Plan = workflow(async input => {{ for (;;) {{ await sleep({period})
     let kept = shop.deploy(&source("input.interval ?? input.period"));
     assert!(!kept.expect_code(0).stderr.contains("reads `interval`"));
 }
+
+#[test]
+fn a_rollback_names_the_commands_for_suspended_runs_and_dead_letters() {
+    let good = "import { actor, schedule, sleep, workflow } from 'troupe';
+export const Alarm = actor(class { plan() { schedule.set('ring', { after: 1 }); } ring() { /* bug */ } });
+export const Order = workflow(async () => { await sleep(1); /* bug */ });";
+    let shop = Shop::with(good);
+    shop.deploy(&good.replace("/* bug */", "globalThis.missing.x;"))
+        .expect_code(0);
+    shop.troupe("call Alarm/1 plan").expect_code(0);
+    shop.troupe("start Order --key 1").expect_code(0);
+    shop.await_status("Order/1", "suspended");
+    until("the dead letter", TIMEOUT, || {
+        let listed = shop.troupe("dead-letters list").stdout;
+        listed.contains("Alarm").then_some(())
+    });
+    let retry = "`troupe dead-letters retry --to Alarm --code E0301`";
+    let rollback = shop.troupe("rollback Alarm").expect_code(0);
+    rollback.reports(&[retry]);
+    let fix = shop.deploy(&format!("{good}\nconsole;")).expect_code(0);
+    fix.reports(&[retry, "`troupe resume Order"]);
+}
