@@ -13,12 +13,14 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use cluster::ProgramId;
+use futures::FutureExt;
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
 use vm::migration::{AFTER_HANDLER, AFTER_OVERLAP, AcceptedRisks};
 use vm::{Program, Semantics};
 
 use super::Deployment;
+use super::concurrency::{WORKERS, concurrently};
 use super::migrate::{Follower, Migration, MigrationOptions, MigrationProgress, WaitGroup};
 use crate::gateway::{Activations, GatewayError};
 use routes::PlannedRoute;
@@ -173,28 +175,28 @@ impl Deployment {
         namespace: &Namespace,
         targets: Vec<Target>,
     ) -> Result<Moves, GatewayError> {
-        let mut moves = Vec::new();
-        let candidates = moves_of(namespace, &targets)?;
-        for mut each in candidates {
-            let follower = &each.follower;
-            let worker = follower.program.worker(follower.name.name());
-            let is_exported = worker.is_some_and(|it| it.exported);
-            if !is_exported
-                && self
-                    .gateway
-                    .is_copy(&follower.name, &follower.program, &follower.activations)
-                    .await?
-            {
-                continue;
-            }
-            if is_exported && follower.is_actor() && self.gateway.supports(Semantics::routes_actors)
-            {
-                let route = Box::pin(self.plan_route(follower)).await?;
-                each.route = Some(route);
-            }
-            moves.push(each);
+        let candidates = moves_of(namespace, &targets)?.into_iter();
+        let plans = concurrently(WORKERS, candidates.map(|each| self.plan_move(each).boxed()));
+        Ok(Moves(plans.await?.into_iter().flatten().collect()))
+    }
+
+    /// Adds the route of an actor. Returns `None` for the imported copy of a worker that another program deploys.
+    async fn plan_move(&self, mut each: Move) -> Result<Option<Move>, GatewayError> {
+        let follower = &each.follower;
+        let worker = follower.program.worker(follower.name.name());
+        let is_exported = worker.is_some_and(|it| it.exported);
+        if !is_exported
+            && self
+                .gateway
+                .is_copy(&follower.name, &follower.program, &follower.activations)
+                .await?
+        {
+            return Ok(None);
         }
-        Ok(Moves(moves))
+        if is_exported && follower.is_actor() && self.gateway.supports(Semantics::routes_actors) {
+            each.route = Some(self.plan_route(follower).await?);
+        }
+        Ok(Some(each))
     }
 
     /// Predicts the result of [`Deployment::finish_moves`].
@@ -280,48 +282,88 @@ impl Deployment {
         reach: Reach<'_>,
         progress: &MigrationProgress,
     ) -> Result<Followed, GatewayError> {
-        let plain = MigrationOptions::default();
         // The offers come first, so that no instance waits for the visits to those of another worker.
         let routes = Box::pin(self.renew_offers(moves, reach)).await?;
-        let mut followed = Followed::default();
+        let mut parts = Vec::new();
         for (index, route) in routes.into_iter().enumerate() {
-            let each = &moves.0[index];
-            let follower = &each.follower;
             let shards_done = (index * self.gateway.shards().len()) as u64;
-            progress.shards.store(shards_done, Ordering::Relaxed);
-            let mut report = None;
-            let mut needs_migration = follower.is_actor();
-            if let Some((before, route)) = each.route.as_ref().zip(route) {
-                let instances = before.instances().max(route.instances());
-                if matches!(reach, Reach::Deploy) && before.is_postponable() {
-                    followed.postponed.push((
-                        follower.name.clone(),
-                        follower.program_id(),
-                        instances,
-                    ));
-                    continue;
-                }
-                needs_migration = route.is_partial;
-                let mut swept = Box::pin(self.sweep_route(follower, route, progress)).await?;
-                needs_migration |= needs_replay(&swept);
-                swept.moved = instances.saturating_sub(swept.remaining());
-                swept.warnings = each.warnings.get().cloned().unwrap_or_default();
-                report = Some(swept).filter(|_| instances > 0);
-            }
-            let options = reach.migration_of(follower);
-            if let Some(options) = options.as_ref().or(needs_migration.then_some(&plain)) {
-                progress.shards.store(shards_done, Ordering::Relaxed);
-                let migrated = self.migrate_worker(follower, options, false).await?;
-                report = match report {
-                    Some(swept) => Some(swept.followed_by(migrated.unwrap_or_default())),
-                    None => migrated,
-                };
-            } else if follower.is_back && !follower.is_actor() {
-                Box::pin(self.move_queued_runs(follower)).await?;
-            }
-            followed.migrations.extend(report);
+            let part = self.finish_move(&moves.0[index], route, reach, progress, shards_done);
+            parts.push(part.boxed());
+        }
+        // The others may visit any number of instances, and their counters of progress describe one worker at a time.
+        let limit = if matches!(reach, Reach::Deploy) {
+            WORKERS
+        } else {
+            1
+        };
+        let mut followed = Followed::default();
+        for part in concurrently(limit, parts).await? {
+            followed.migrations.extend(part.migrations);
+            followed.postponed.extend(part.postponed);
         }
         Ok(followed)
+    }
+
+    /// Moves the instances of one worker. `shards_done` is the progress that the earlier workers account for.
+    async fn finish_move(
+        &self,
+        each: &Move,
+        route: Option<PlannedRoute>,
+        reach: Reach<'_>,
+        progress: &MigrationProgress,
+        shards_done: u64,
+    ) -> Result<Followed, GatewayError> {
+        let plain = MigrationOptions::default();
+        let follower = &each.follower;
+        progress.shards.store(shards_done, Ordering::Relaxed);
+        let mut followed = Followed::default();
+        let mut report = None;
+        let mut needs_migration = follower.is_actor();
+        if let Some((before, route)) = each.route.as_ref().zip(route) {
+            let instances = before.instances().max(route.instances());
+            if matches!(reach, Reach::Deploy) && before.is_postponable() {
+                let name = follower.name.clone();
+                followed
+                    .postponed
+                    .push((name, follower.program_id(), instances));
+                return Ok(followed);
+            }
+            needs_migration = route.is_partial;
+            let mut swept = Box::pin(self.sweep_route(follower, route, progress)).await?;
+            needs_migration |= needs_replay(&swept);
+            swept.moved = instances.saturating_sub(swept.remaining());
+            swept.warnings = each.warnings.get().cloned().unwrap_or_default();
+            report = Some(swept).filter(|_| instances > 0);
+        }
+        let options = reach.migration_of(follower);
+        if let Some(options) = options.as_ref().or(needs_migration.then_some(&plain)) {
+            progress.shards.store(shards_done, Ordering::Relaxed);
+            let migrated = self.migrate_worker(follower, options, false).await?;
+            report = match report {
+                Some(swept) => Some(swept.followed_by(migrated.unwrap_or_default())),
+                None => migrated,
+            };
+        } else if follower.is_back && !follower.is_actor() {
+            Box::pin(self.move_queued_runs(follower)).await?;
+        }
+        followed.migrations.extend(report);
+        Ok(followed)
+    }
+
+    async fn renew_offer(&self, each: &Move) -> Result<Option<PlannedRoute>, GatewayError> {
+        let follower = &each.follower;
+        if each.route.is_some() {
+            let current = self.plan_route(follower).await?;
+            self.offer_route(follower, &current, false).await?;
+            return Ok(Some(current));
+        }
+        if follower.is_actor() {
+            self.offer_upgrade(follower, |old| old.edition().has_workflows())
+                .await?;
+        } else if each.is_loop {
+            self.offer_upgrade(follower, calls_upgrade).await?;
+        }
+        Ok(None)
     }
 
     /// Makes the offers that follow the activation, and returns the current route of each move. A route changes only if
@@ -331,22 +373,14 @@ impl Deployment {
         moves: &Moves,
         reach: Reach<'_>,
     ) -> Result<Vec<Option<PlannedRoute>>, GatewayError> {
-        let mut routes = Vec::new();
+        let offers = concurrently(
+            WORKERS,
+            moves.0.iter().map(|each| self.renew_offer(each).boxed()),
+        );
+        let routes = offers.await?;
         let mut redirected = BTreeMap::<ProgramId, Vec<Address>>::new();
         for each in &moves.0 {
             let follower = &each.follower;
-            let mut route = None;
-            if each.route.is_some() {
-                let current = self.plan_route(follower).await?;
-                self.offer_route(follower, &current, false).await?;
-                route = Some(current);
-            } else if follower.is_actor() {
-                self.offer_upgrade(follower, |old| old.edition().has_workflows())
-                    .await?;
-            } else if each.is_loop {
-                self.offer_upgrade(follower, calls_upgrade).await?;
-            }
-            routes.push(route);
             let migrates = match &each.route {
                 Some(route) => route.is_partial,
                 None => {

@@ -7,6 +7,7 @@ mod callees;
 mod callers;
 mod collection;
 mod compilations;
+mod concurrency;
 mod conversions;
 mod follow;
 mod install;

@@ -116,11 +116,11 @@ impl Deployment {
     ) -> Vec<OutdatedInstances> {
         let deadline = Instant::now() + COUNT_WITHIN;
         let mut outdated_instances = Vec::new();
-        for each in replaced {
-            let Ok(name) = Address::bare(namespace.clone(), &each.name) else {
-                continue;
-            };
-            let mut counted = self.count(&name, deadline).await;
+        let counts = replaced.iter().map(|each| async move {
+            let name = Address::bare(namespace.clone(), &each.name).ok()?;
+            Some((each, self.count(&name, deadline).await))
+        });
+        for (each, mut counted) in join_all(counts).await.into_iter().flatten() {
             counted.by_program.remove(&each.by);
             for (program, instances) in counted.by_program {
                 let found = self.program_by(namespace, &each.name, program).await;

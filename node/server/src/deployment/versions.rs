@@ -6,6 +6,7 @@ use std::sync::Arc;
 use api::VersionView;
 use cluster::message::ProgramId;
 use cluster::system::{DeployedBy, SystemCommand, SystemState};
+use futures::future::try_join_all;
 use tokio::time::Instant;
 use transport::{Address, Namespace};
 use vm::Program;
@@ -138,15 +139,13 @@ impl Deployment {
         {
             return Ok(false);
         }
-        for name in new.names() {
+        let reads = new.names().into_iter().map(|name| async move {
             let name = Address::bare(namespace.clone(), name.as_str())?;
             let deploys = self.deploys(&name).await?;
             let history = Vec::from_iter(deploys.into_iter().rev().map(|(id, _)| id));
-            if goes_back(&history, new.id()) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+            Ok::<_, GatewayError>(goes_back(&history, new.id()))
+        });
+        Ok(try_join_all(reads).await?.contains(&true))
     }
 
     /// Returns the program to which the rollback of one worker leads.

@@ -5,26 +5,30 @@ use std::sync::Arc;
 
 use cluster::ProgramId;
 use compiler::KeyedSteps;
-use futures::future::try_join_all;
+use futures::FutureExt;
+use futures::future::{try_join, try_join_all};
+use parking_lot::Mutex;
 use vm::migration::{Blocker, source_remedy, upgrade_remedy};
 use vm::{Program, Semantics};
 
 use super::{Move, Moves, calls_upgrade};
 use crate::deployment::Deployment;
+use crate::deployment::concurrency::{WORKERS, concurrently};
 use crate::deployment::migrate::{Follower, Migration, MigrationOptions};
 use crate::gateway::queries::SetAsideNames;
 use crate::gateway::{GatewayError, MigrationPath};
 
 /// The keyed steps of each program by worker, because finding them parses its sources.
 #[derive(Default)]
-struct StepCache(BTreeMap<ProgramId, BTreeMap<String, KeyedSteps>>);
+struct StepCache(Mutex<BTreeMap<ProgramId, BTreeMap<String, KeyedSteps>>>);
 
 impl StepCache {
-    fn of(&mut self, program: &Program, worker: &str) -> KeyedSteps {
+    fn of(&self, program: &Program, worker: &str) -> KeyedSteps {
         if !program.edition().has_workflows() {
             return KeyedSteps::new();
         }
-        let entry = self.0.entry(ProgramId(program.hash().0));
+        let mut programs = self.0.lock();
+        let entry = programs.entry(ProgramId(program.hash().0));
         let workers = entry.or_insert_with(|| compiler::keyed_steps(program));
         workers.get(worker).cloned().unwrap_or_default()
     }
@@ -179,32 +183,49 @@ impl Deployment {
     ) -> Result<(Vec<Migration>, Vec<String>), GatewayError> {
         let mut problems = BTreeSet::new();
         let mut previews = Vec::new();
-        let mut steps = StepCache::default();
+        let steps = StepCache::default();
+        let mut checks = Vec::new();
         for each in &moves.0 {
-            let follower = &each.follower;
-            if !follower.is_back {
-                problems.extend(Box::pin(self.check_steps(each, &mut steps)).await?);
-                if each.is_loop {
-                    problems.extend(self.check_loops(follower).await?);
+            let preview = async move {
+                if !each.follower.is_actor() {
+                    return Ok(None);
                 }
+                self.preview_actor(each, !is_dry_run).await
+            };
+            checks.push(try_join(self.check_source(each, &steps), preview).boxed());
+        }
+        let results = concurrently(WORKERS, checks).await?;
+        for (each, (undecided, preview)) in moves.0.iter().zip(results) {
+            problems.extend(undecided);
+            if !each.follower.is_back {
+                problems.extend(preview.iter().flat_map(blocked_actors));
             }
-            if follower.is_actor()
-                && let Some(preview) = Box::pin(self.preview_actor(each, !is_dry_run)).await?
-            {
-                if !follower.is_back {
-                    problems.extend(blocked_actors(&preview));
-                }
-                previews.push(preview);
-            }
+            previews.extend(preview);
         }
         Ok((previews, Vec::from_iter(problems)))
+    }
+
+    /// Finds the decisions that a worker lacks for its keyed steps and its loops.
+    async fn check_source(
+        &self,
+        each: &Move,
+        steps: &StepCache,
+    ) -> Result<Vec<String>, GatewayError> {
+        if each.follower.is_back {
+            return Ok(Vec::new());
+        }
+        let mut problems = self.check_steps(each, steps).await?;
+        if each.is_loop {
+            problems.extend(self.check_loops(&each.follower).await?);
+        }
+        Ok(problems)
     }
 
     /// Finds the renamed keyed steps of a worker. Their results outlive its runs, which a restart can repeat.
     async fn check_steps(
         &self,
         each: &Move,
-        steps: &mut StepCache,
+        steps: &StepCache,
     ) -> Result<Vec<String>, GatewayError> {
         let follower = &each.follower;
         let Follower { name, program, .. } = follower;

@@ -5,13 +5,14 @@ use std::sync::atomic::Ordering;
 
 use cluster::ProgramId;
 use cluster::command::{Command, Hop, Offer, Route};
-use futures::future::try_join_all;
-use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use futures::FutureExt;
+use futures::future::{try_join, try_join_all};
 use transport::ShardId;
 use vm::Program;
 use vm::migration::AcceptedRisks;
 
 use crate::deployment::Deployment;
+use crate::deployment::concurrency::{PLANS, concurrently};
 use crate::deployment::migrate::{
     Counts, Follower, Migration, MigrationPaths, MigrationProgress, SHARDS, defines_actor,
     with_remedy,
@@ -64,6 +65,16 @@ impl PlannedRoute {
     }
 }
 
+/// How the instances of one program reach the target.
+enum SourcePlan {
+    /// They already run it, or follow another program.
+    Unrelated,
+    /// They are no actors of edition 3, and need a migration.
+    NoActor,
+    /// They can take this plan.
+    Direct(Box<MigrationPath>),
+}
+
 fn converts_fields(old: &Program, follower: &Follower) -> bool {
     let name = follower.name.name();
     let both = old.worker(name).zip(follower.program.worker(name));
@@ -102,12 +113,11 @@ impl Deployment {
         &self,
         follower: &Follower,
     ) -> Result<PlannedRoute, GatewayError> {
-        let Follower { name, program, .. } = follower;
+        let name = &follower.name;
         let to = follower.program_id();
         let shards = self.gateway.shards().into_iter();
         let reads = shards.map(|shard| self.gateway.read(shard, ActiveRoute(name.clone())));
-        let routes = try_join_all(reads).await?;
-        let counts = self.count_by_shard(name).await?;
+        let (routes, counts) = try_join(try_join_all(reads), self.count_by_shard(name)).await?;
         let active = routes
             .iter()
             .flatten()
@@ -132,38 +142,74 @@ impl Deployment {
             planned.removes_method |= removes_method(&deployed, follower);
         }
         sources.extend(counts.iter().flat_map(|(_, counts)| counts.keys()));
-        while let Some(from) = sources.pop_first() {
-            if planned.paths.contains_key(&from) {
-                continue;
-            }
-            let Some(old) = self.predecessor(follower, from).await? else {
-                continue;
-            };
-            if !defines_actor(&old, name.name()) {
-                planned.is_partial = true;
-                continue;
-            }
-            let pending =
-                active.and_then(|it| pending_hop(it, from, to, follower.is_back, planned.converts));
-            let accepted = AcceptedRisks {
-                back: follower.is_back || pending.is_some_and(|hop| hop.to == to && hop.is_back),
-                ..AcceptedRisks::default()
-            };
-            if let Some(hop) = pending.filter(|hop| hop.to != to) {
-                planned.route.hops.push(hop.clone());
-                sources.insert(hop.to);
-            }
-            // If the pending hop fails for an instance, the direct one lets this deploy correct it.
-            let path = self
-                .gateway
-                .plan_migration(name, &old, program, accepted, &[])
-                .await?;
-            planned.route.hops.push(direct_hop(&path, follower));
-            planned.paths.insert(from, path);
-        }
+        self.plan_hops(&mut planned, follower, active, sources)
+            .await?;
         planned.count_outdated(&counts);
         planned.is_active = routes.iter().all(|it| covers(it.as_ref(), &planned.route));
         Ok(planned)
+    }
+
+    /// Adds the hops from the sources, and from the programs to which their pending hops lead.
+    async fn plan_hops(
+        &self,
+        planned: &mut PlannedRoute,
+        follower: &Follower,
+        active: Option<&Route>,
+        mut sources: BTreeSet<ProgramId>,
+    ) -> Result<(), GatewayError> {
+        let to = follower.program_id();
+        let mut seen = sources.clone();
+        while !sources.is_empty() {
+            let mut pending_hops = Vec::new();
+            let mut parts = Vec::new();
+            for from in std::mem::take(&mut sources) {
+                let pending = active
+                    .and_then(|it| pending_hop(it, from, to, follower.is_back, planned.converts));
+                let is_back =
+                    follower.is_back || pending.is_some_and(|hop| hop.to == to && hop.is_back);
+                pending_hops.push(pending.filter(|hop| hop.to != to));
+                parts.push(self.plan_source(follower, from, is_back).boxed());
+            }
+            let results = concurrently(PLANS, parts).await?;
+            for (source, pending) in results.into_iter().zip(pending_hops) {
+                planned.is_partial |= matches!(source, SourcePlan::NoActor);
+                let SourcePlan::Direct(path) = source else {
+                    continue;
+                };
+                if let Some(hop) = pending {
+                    planned.route.hops.push(hop.clone());
+                    sources.extend(seen.insert(hop.to).then_some(hop.to));
+                }
+                // If the pending hop fails for an instance, the direct one lets this deploy correct it.
+                let direct = direct_hop(&path, follower);
+                planned.paths.insert(direct.from, *path);
+                planned.route.hops.push(direct);
+            }
+        }
+        Ok(())
+    }
+
+    async fn plan_source(
+        &self,
+        follower: &Follower,
+        from: ProgramId,
+        is_back: bool,
+    ) -> Result<SourcePlan, GatewayError> {
+        let Follower { name, program, .. } = follower;
+        let Some(old) = self.predecessor(follower, from).await? else {
+            return Ok(SourcePlan::Unrelated);
+        };
+        if !defines_actor(&old, name.name()) {
+            return Ok(SourcePlan::NoActor);
+        }
+        let accepted = AcceptedRisks {
+            back: is_back,
+            ..AcceptedRisks::default()
+        };
+        let path = self
+            .gateway
+            .plan_migration(name, &old, program, accepted, &[]);
+        Ok(SourcePlan::Direct(Box::new(path.await?)))
     }
 
     pub(super) async fn offer_route(
@@ -200,11 +246,16 @@ impl Deployment {
     ) -> Result<Migration, GatewayError> {
         let shards: Vec<ShardId> = planned.outdated.keys().copied().collect();
         let sample = is_sampled.then(|| SAMPLE.div_ceil(shards.len().max(1)));
-        let checks = stream::iter(shards).map(|shard| {
-            self.check_route_in(shard, follower, &planned.route, sample)
-                .boxed()
-        });
-        let parts: Vec<Vec<MigrationPreview>> = checks.buffered(SHARDS).try_collect().await?;
+        // The work for a sample is small, however many shards share it.
+        let limit = if is_sampled { shards.len() } else { SHARDS };
+        let mut checks = Vec::new();
+        for shard in shards {
+            checks.push(
+                self.check_route_in(shard, follower, &planned.route, sample)
+                    .boxed(),
+            );
+        }
+        let parts = concurrently(limit, checks).await?;
         let mut previews = Vec::new();
         for preview in parts.into_iter().flatten() {
             preview.add_to(&mut previews);
@@ -258,11 +309,12 @@ impl Deployment {
         mut planned: PlannedRoute,
         progress: &MigrationProgress,
     ) -> Result<Migration, GatewayError> {
-        let shards: Vec<ShardId> = std::mem::take(&mut planned.outdated).into_keys().collect();
-        if !shards.is_empty() {
-            let sweeps = stream::iter(shards)
-                .map(|shard| self.sweep_route_in(shard, follower, progress).boxed());
-            sweeps.buffered(SHARDS).try_collect::<()>().await?;
+        let mut sweeps = Vec::new();
+        for shard in std::mem::take(&mut planned.outdated).into_keys() {
+            sweeps.push(self.sweep_route_in(shard, follower, progress).boxed());
+        }
+        if !sweeps.is_empty() {
+            concurrently(SHARDS, sweeps).await?;
             planned.count_outdated(&self.count_by_shard(&follower.name).await?);
         }
         self.check_route(follower, &planned, false).await

@@ -1,6 +1,7 @@
 //! Checks a change against the running instances and their callers.
 
 use cluster::{Rejection, codes};
+use futures::future::{try_join, try_join3};
 
 use super::Deploy;
 use crate::deployment::{Deployment, Moves, Scripts};
@@ -34,23 +35,28 @@ impl Deployment {
         }
         // A name that would hide the data of another worker also stops `troupe dev` and `--restart`.
         let is_strict = requires_decisions || !problems.is_empty();
-        if !options.restart {
-            let (previews, undecided) =
-                Box::pin(self.check_moves(moves, deploy.is_dry_run())).await?;
-            deploy.migrations = previews;
-            problems.extend(undecided);
-            let inputs = Box::pin(self.check_inputs(moves)).await?;
-            problems.extend(inputs.problems);
-            deploy.warnings.extend(inputs.warnings);
-            let outdated = Box::pin(self.outdated_constants(moves)).await?;
-            deploy.warnings.extend(outdated);
-            let returning = Box::pin(self.returning_variables(moves)).await?;
-            deploy.warnings.extend(returning);
-        }
         // `troupe dev` migrates, but reports what a plain deploy would ask.
         let migrates = deploy.migrates() && (requires_decisions || options.restart);
-        let callers = self.check_callers(namespace, programs, &deploy.removed, migrates);
-        let callers = Box::pin(callers).await?;
+        let callers = Box::pin(self.check_callers(namespace, programs, &deploy.removed, migrates));
+        let callers = if options.restart {
+            callers.await?
+        } else {
+            let checks = Box::pin(self.check_moves(moves, deploy.is_dry_run()));
+            let inputs = Box::pin(self.check_inputs(moves));
+            let ((previews, undecided), inputs, callers) =
+                try_join3(checks, inputs, callers).await?;
+            deploy.migrations = previews;
+            problems.extend(undecided);
+            problems.extend(inputs.problems);
+            deploy.warnings.extend(inputs.warnings);
+            // This follows the check of the moves, so that it finds their plans in the cache.
+            let outdated = Box::pin(self.outdated_constants(moves));
+            let returning = Box::pin(self.returning_variables(moves));
+            let (outdated, returning) = try_join(outdated, returning).await?;
+            deploy.warnings.extend(outdated);
+            deploy.warnings.extend(returning);
+            callers
+        };
         problems.extend(callers.problems);
         deploy.warnings.extend(callers.warnings);
         if !problems.is_empty() {

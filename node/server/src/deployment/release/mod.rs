@@ -277,8 +277,13 @@ impl Deployment {
         upgraded?;
         deploy.checked_at = self.await_earlier_rollouts(deploy).await;
         let namespace = &deploy.namespace;
-        for each in &mut deploy.programs {
-            each.is_return = self.is_return(namespace, each).await?;
+        let reads = deploy
+            .programs
+            .iter()
+            .map(|each| self.is_return(namespace, each));
+        let returns = try_join_all(reads).await?;
+        for (each, is_return) in deploy.programs.iter_mut().zip(returns) {
+            each.is_return = is_return;
         }
         let programs = &deploy.programs;
         deploy.obsolete = self.review(namespace, scripts, programs).await?;

@@ -68,11 +68,10 @@ async fn run(context: Context, request: Request) -> Result<DeployResponse, Gatew
             job: job.await?,
         });
     }
-    deployment.finish(&deploy).await;
-    let mut older = deployment
-        .outdated_instances(namespace, &deploy.replaced)
-        .await;
-    older.retain(|older| moving.iter().all(|moving| moving.name != older.name));
+    let mut settled = deploy.replaced.clone();
+    settled.retain(|worker| moving.iter().all(|moving| moving.name != worker.name));
+    let counting = deployment.outdated_instances(namespace, &settled);
+    let ((), older) = futures::future::join(deployment.finish(&deploy), counting).await;
     let mut services = Vec::new();
     if !deploy.is_dry_run() {
         let named = deployment.unserved(namespace, &deploy.programs);
