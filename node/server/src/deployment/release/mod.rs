@@ -203,6 +203,10 @@ impl Deployment {
             deploy.postponed = followed.postponed;
         }
         Box::pin(self.report(&mut deploy)).await;
+        // `troupe dev` deploys whenever a file is saved, and nobody rolls that back.
+        if matches!(&request.source, Source::Scripts(scripts) if scripts.requires_decisions) {
+            deploy.report_unchanged(&self.gateway.system());
+        }
         Ok(deploy)
     }
 
@@ -273,12 +277,19 @@ impl Deployment {
         upgraded?;
         deploy.checked_at = self.await_earlier_rollouts(deploy).await;
         let namespace = &deploy.namespace;
-        for each in &mut deploy.programs {
-            each.is_return = self.is_return(namespace, each).await?;
+        let reads = deploy
+            .programs
+            .iter()
+            .map(|each| self.is_return(namespace, each));
+        let returns = try_join_all(reads).await?;
+        for (each, is_return) in deploy.programs.iter_mut().zip(returns) {
+            each.is_return = is_return;
         }
         let programs = &deploy.programs;
         deploy.obsolete = self.review(namespace, scripts, programs).await?;
         deploy.removed = self.pruned(namespace, scripts, programs);
+        let imported = self.import_warnings(namespace, scripts, programs);
+        deploy.warnings.extend(imported);
         deploy.origins = self.changed_origins(namespace, scripts, programs, &deploy.removed);
         deploy.webhooks = self.declared_webhooks(namespace, programs);
         Ok(())
