@@ -26,6 +26,9 @@ fn migrate_all(url: &str, source: &str) {
     let deployed = response.expect(200).body;
     let migrated = &deployed["migrated"][0];
     // An interrupted attempt may have moved them all.
+    if attempts > 1 && migrated.is_null() {
+        return;
+    }
     assert!(
         migrated["moved"].as_u64() > Some(0) || attempts > 1,
         "{migrated}"
