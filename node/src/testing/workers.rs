@@ -592,8 +592,9 @@ fn open_calls(worker: &TestWorker) -> String {
             .filter(|it| it.get("$value").is_none())
             .map(|it| format!(",\"tagged\":{it}"));
         format!(
-            "{{\"id\":{},\"attempt\":{},\"due\":{},\"from\":{},\"to\":{},\"message\":{}{}}}",
+            "{{\"id\":{},\"key\":\"{}\",\"attempt\":{},\"due\":{},\"from\":{},\"to\":{},\"message\":{}{}}}",
             quoted(&call_name(open.call)),
+            transport::hex(&open.key.0),
             open.attempt,
             open.is_due,
             quoted(&open.from.to_string()),

@@ -34,10 +34,10 @@ export class Network {
     this.#worker = worker;
     this.#provider = provider;
     this.#target = target;
-    worker.answer(target, (message, { attempt }) => this.#answer(JSON.stringify(message), attempt));
+    worker.answer(target, (message, { attempt, key }) => this.#answer(JSON.stringify(message), attempt, key));
   }
 
-  /** Passes on the new requests. A mock alone would miss their keys, and those that were withdrawn before its turn. */
+  /** Passes on the new requests. A mock alone would miss those that were withdrawn before its turn. */
   collect() {
     for (const { to, message, key, attempt, at } of this.#worker.emitted.slice(this.#collectedCount)) {
       this.#collectedCount++;
@@ -49,10 +49,10 @@ export class Network {
     }
   }
 
-  /** @type {(text: string, attempt: number) => unknown} */
-  #answer(text, attempt) {
+  /** @type {(text: string, attempt: number, key: string) => unknown} */
+  #answer(text, attempt, key) {
     this.collect();
-    const position = this.#unanswered.findIndex(call => call.text === text && call.attempt === attempt);
+    const position = this.#unanswered.findIndex(call => call.key === key && call.attempt === attempt);
     if (position < 0) throw new Error(`attempt ${attempt} of this request is not in \`emitted\`: ${text}`);
     const [call] = this.#unanswered.splice(position, 1);
     const { answer } = call;

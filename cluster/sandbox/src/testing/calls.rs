@@ -6,7 +6,7 @@ use cluster::dispatch::RequestEvent;
 use cluster::message::{Body, error_fields};
 use serde_json::Value;
 use transport::Address;
-use vm::{CallId, Data, Intent};
+use vm::{CallId, Data, Intent, StepKey};
 
 use super::record::OriginalCall;
 use super::services::PendingCall;
@@ -35,6 +35,8 @@ pub struct OpenCall<'a> {
     pub message: &'a Data,
     /// The call's id.
     pub call: CallId,
+    /// The idempotency key.
+    pub key: StepKey,
     /// The attempt number, starting at 1.
     pub attempt: u32,
     /// Whether this attempt has not yet been passed to a mock service.
@@ -259,6 +261,7 @@ fn open_call<'a>(open: &PendingCall, original: &'a OriginalCall) -> OpenCall<'a>
         to: &original.to,
         message: &original.message,
         call: open.call,
+        key: open.request.key,
         attempt: open.request.overall_attempt(),
         is_due: open.is_due,
     }

@@ -213,7 +213,9 @@ export class WorkerUnderTest {
       if (next === undefined) return;
       this.#offered.add(attemptOf(next));
       const request = next.tagged === undefined ? next.message : revived(next.tagged);
-      const answer = this.#serviceOf(next)(request, { from: next.from, to: next.to, attempt: next.attempt });
+      // As in `emitted`, the key takes no part in comparisons.
+      const call = Object.defineProperty({ from: next.from, to: next.to, attempt: next.attempt }, "key", { value: next.key });
+      const answer = this.#serviceOf(next)(request, call);
       if (typeof answer?.then === "function") throw new TypeError(`the mock of ${next.to} returned a promise; mock services must reply synchronously`);
       if (answer === undefined) native.leaveOpen(this.#id, next.id, undefined, undefined);
       else if (answer instanceof Work) {
