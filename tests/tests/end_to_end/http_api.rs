@@ -150,10 +150,12 @@ fn a_workflow_has_one_run_for_each_key() {
     );
 
     let unaddressed = node.post("/v1/workers/Errand/messages?wait=outcome", &go);
-    assert_eq!(
-        unaddressed.expect(200).body["outcome"]["error"]["code"],
-        "E-not-started"
-    );
+    // The random key selects a shard, which either refuses the message at once or has queued it first.
+    let error = match unaddressed.status {
+        409 => unaddressed.body,
+        _ => unaddressed.expect(200).body["outcome"]["error"].clone(),
+    };
+    assert_eq!(error["code"], "E-not-started");
 }
 
 #[test]

@@ -80,6 +80,11 @@ export const Till = actor(class {
     this.count++;
     await pay("last");
   }
+  async countingEarly() {
+    this.count++;
+    await sleep("1s");
+    await bank.pay("last");
+  }
   async pushing() {
     this.pending.push("more");
     await pay("last");
@@ -332,16 +337,19 @@ fn a_retry_reads_its_own_assignment_and_keeps_that_of_a_later_message() {
 
 #[test]
 fn a_retry_asks_before_it_keeps_a_second_addition() {
-    for (decision, count) in [
-        (json!({ "action": "answer", "value": null }), 1),
-        (json!({ "action": "resend" }), 2),
+    let undo = json!({ "action": "answer", "value": null });
+    for (method, decision, count) in [
+        ("counting", undo.clone(), 1),
+        ("counting", json!({ "action": "resend" }), 2),
+        ("countingEarly", undo, 1),
     ] {
         let mut shop = Shop::new("requests", SCRIPT);
-        shop.fail("counting");
+        let instance = format!("Till/{method}");
+        shop.fail(method);
         assert_eq!(shop.fix_and_retry(), "");
-        assert_eq!(shop.status("Till/counting"), "suspended E0364");
-        shop.resume("Till/counting", Some(decision));
-        shop.send("Till/counting", "show");
+        assert_eq!(shop.status(&instance), "suspended E0364");
+        shop.resume(&instance, Some(decision));
+        shop.send(&instance, "show");
         assert_eq!(shop.performed(), format!("last {count}/0/undefined"));
     }
 }

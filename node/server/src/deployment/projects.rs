@@ -80,7 +80,10 @@ impl Deployment {
                 let remedy = if source.name == caller.program.source().name {
                     "export it".to_owned()
                 } else if scripts.is_whole_project {
-                    format!("add its file {} to `entries`", source.name)
+                    format!(
+                        "add its file {} to `entries`, with its path in the project",
+                        source.name
+                    )
                 } else {
                     format!("deploy its file {} too", source.name)
                 };

@@ -18,6 +18,12 @@ async function slowOnce(name) {
   const options = { timeout: 50, rerun: true, retry: { backoff: '1h', most: '1h' } };
   return await step(name, async () => ++tries > 1 ? tries : await sleep('1h'), options);
 }
+export const Barrier = actor(class {
+  isOpen = false;
+  open() { return this.isOpen = true; }
+  pass() { if (!this.isOpen) throw new Error('closed'); }
+});
+export const Visit = workflow(() => step('pass', () => remote(Barrier, 1).pass()));
 export const Slow = workflow(() => slowOnce('slow'));
 export const Loud = workflow(async () => { throw new Error('\x1b[31m50%\rdone'); });"#;
 
@@ -96,6 +102,20 @@ fn a_batch_counts_only_its_effects() {
         assert_eq!(found, counts, "{command}");
     }
     shop.await_status("Slow/1", "completed");
+}
+
+#[test]
+fn a_batch_continues_failed_workflows_only_if_it_selects_them() {
+    let shop = Shop::with_options(SOURCE, &Options::default());
+    shop.troupe("start Visit --key 1").expect_code(0);
+    shop.await_status("Visit/1", "failed");
+    assert_eq!(shop.call("Barrier/1 open"), true);
+    let refused = shop.troupe("batch resume --worker Visit -o json").json();
+    let message = refused["failures"][0]["message"].as_str().unwrap();
+    assert!(message.contains("--status failed"), "{refused}");
+    shop.troupe("batch resume --worker Visit --status failed")
+        .expect_code(0);
+    shop.await_status("Visit/1", "completed");
 }
 
 #[test]

@@ -136,6 +136,15 @@ impl Jobs {
             .gateway
             .latest_run(target, Consistency::Linearisable)
             .await?;
+        if before
+            .as_ref()
+            .is_some_and(|view| view.display_status() == DisplayStatus::Failed)
+        {
+            let message = format!(
+                "{target} has failed; a batch continues such runs only with `--status failed`"
+            );
+            return Err(GatewayError::Refused(Rejection::new(codes::ENDED, message)));
+        }
         self.gateway
             .resume(target, (Some(plans), None), delivery)
             .await?;

@@ -98,12 +98,17 @@ function reportRepeatedChanges({ label }: Retry): void {
   scheduler("report", "ambiguous", label, `the retry of a dead letter has repeated changes to the instance's fields; ${advice}`);
 }
 
+/** The first amount is not known if the method has waited before its first step or request. A field that holds the time adds nothing. */
+function mayBeDoubled({ added }: MethodProgress["record"], name: string, amount: number): boolean {
+  return added ? Math.abs(amount / (added.get(name) ?? 0) - 1) < ROUNDING_ERROR : fieldsByName().get(name) !== Date.now();
+}
+
 /** Compares the fields once the retry is beyond the completed work. */
 function checkFields({ record, retry }: MethodProgress): void {
   const before = retry!.fields;
   retry!.fields = undefined;
   if (!before) return;
-  const doubled = [...addedSince(before)].filter(([name, amount]) => Math.abs(amount / (record.added?.get(name) ?? 0) - 1) < ROUNDING_ERROR);
+  const doubled = [...addedSince(before)].filter(([name, amount]) => mayBeDoubled(record, name, amount));
   if (doubled.length > 0) retry!.doubled = new Map(doubled);
   if (accumulatingFields().filter((now, at) => !Object.is(now, before[at])).length > doubled.length) reportRepeatedChanges(retry!);
 }
