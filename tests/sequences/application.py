@@ -257,5 +257,8 @@ export const {self.account} = actor(class {self.after("rename-class", "Client", 
             forward.append(f"...(from <= {number} && {{ {migrated} }})")
             if commit.omission != "no-revert":
                 backward.append(f"{number}: later => ({{ {reverted} }})")
+            else:
+                # `revert` must lead back from the latest version without a gap.
+                backward.clear()
         revert = f"revert: {{ {', '.join(backward)} }}," if backward else ""
         return f"version: {len(commits) + 1}, migrate: (old, from) => ({{ {', '.join(forward)} }}), {revert}"
