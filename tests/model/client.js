@@ -7,7 +7,7 @@ async function fetchWithCleanup(url, options) {
   try {
     return await fetch(url, options);
   } catch (error) {
-    if (error instanceof DOMException && error.name === "TimeoutError") await sleep(1);
+    if (Object(error).name === "TimeoutError") await sleep(1);
     throw error;
   }
 }
