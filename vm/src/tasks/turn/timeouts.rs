@@ -14,7 +14,7 @@ use js::error::Trap;
 use js::machine::Machine;
 use js::machine::standard::Completion;
 
-/// What the runtime passes from the discarded turn to its repetition.
+/// The data that the runtime passes from the discarded turn to its repetition.
 pub(super) struct Withdrawal {
     /// The record of the try. It is older than the turn, so both executions have it.
     record: HeapId,
