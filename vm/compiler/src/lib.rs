@@ -32,7 +32,7 @@ pub const TYPES: &str = include_str!("../types/troupe.d.ts");
 pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
 pub use deploy_checks::{
-    CallSite, CallSites, InputReads, KeyedSteps, call_sites, input_reads, keyed_steps,
+    CallSite, CallSites, InputChange, KeyedSteps, call_sites, input_change, keyed_steps,
     upgrade_calls,
 };
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};

@@ -106,6 +106,7 @@ impl<'a> Checker<'a> {
         let is_class = tasks.kind.has_lasting_fields();
         let is_final = match &planned {
             Ok(moved) => is_class || moved.reset.is_empty(),
+            Err(_) if self.plan.check_input(worker).is_err() => true,
             Err(blocker) => {
                 is_class && !matches!(blocker, Blocker::Unchecked | Blocker::Handler(_))
             }

@@ -11,6 +11,7 @@
 mod checker;
 mod heaps;
 mod history;
+mod inputs;
 mod methods;
 mod remedies;
 mod verdict;
@@ -31,6 +32,7 @@ pub use crate::protocol::migration::{
 };
 pub use checker::{Checked, Checker};
 pub use history::{NoHistory, PastStep};
+pub use inputs::RenamedInputs;
 pub use remedies::{source_remedy, upgrade_remedy};
 pub use verdict::Verdict;
 
@@ -65,6 +67,7 @@ pub fn migrate(
             "the plan belongs to another program".to_owned(),
         ));
     }
+    plan.check_input(worker)?;
     // A run that was suspended in its first turn has done nothing yet.
     if worker.core.phase == Phase::New {
         let worker = Worker::new(new, &plan.worker, worker.identity().clone());
@@ -138,6 +141,9 @@ pub struct Plan {
     /// Present if the worker is an async function or a class in either program. Encoded after `guards`.
     #[serde(skip)]
     tasks: Option<Box<tasks::TaskPlan>>,
+    /// Encoded last, together with the reversal of `tasks`.
+    #[serde(skip)]
+    inputs: Option<RenamedInputs>,
 }
 
 impl Plan {
@@ -199,7 +205,21 @@ impl Plan {
             worker: worker.to_owned(),
             commands,
             tasks,
+            inputs: None,
         })
+    }
+
+    /// Excludes the runs whose input the new code would misread.
+    #[must_use]
+    pub fn with_renamed_inputs(mut self, inputs: Option<RenamedInputs>) -> Plan {
+        self.inputs = inputs;
+        self
+    }
+
+    fn check_input(&self, worker: &Worker) -> Result<(), Blocker> {
+        self.inputs
+            .as_ref()
+            .map_or(Ok(()), |inputs| inputs.check(worker.config()))
     }
 
     /// Restricts the plan of an async worker or a class to the runs that have not begun to execute it.
@@ -208,6 +228,7 @@ impl Plan {
         if let Some(tasks) = &mut self.tasks {
             let reason = Blocker::Failed("the run has begun".to_owned());
             **tasks = tasks::TaskPlan::refusing(reason);
+            self.inputs = None;
         }
         self
     }
@@ -242,6 +263,7 @@ impl Plan {
             .filter(|_| !semantics.reverses_migrations())
         {
             tasks.remove_reversal();
+            self.inputs = None;
         }
         if let Some(tasks) = &mut self.tasks
             && !semantics.initialises_in_migrations()
@@ -277,13 +299,10 @@ impl Plan {
             Some(checks) => bytes.and_then(|bytes| postcard::to_extend(checks, bytes)),
             None => bytes,
         };
-        let bytes = match self
-            .tasks
-            .as_ref()
-            .and_then(|tasks| tasks.reversal.as_ref())
-        {
-            Some(reversal) => bytes.and_then(|bytes| postcard::to_extend(reversal, bytes)),
-            None => bytes,
+        let reversal = self.tasks.as_ref().and_then(|it| it.reversal.as_ref());
+        let bytes = match (reversal, &self.inputs) {
+            (None, None) => bytes,
+            last => bytes.and_then(|bytes| postcard::to_extend(&last, bytes)),
         };
         bytes.expect("a plan is always encodable")
     }
@@ -307,7 +326,7 @@ impl Plan {
                 rest = after;
             }
             if !rest.is_empty() {
-                tasks.reversal = Some(postcard::from_bytes(rest).map_err(malformed)?);
+                (tasks.reversal, plan.inputs) = postcard::from_bytes(rest).map_err(malformed)?;
             }
         }
         Ok(plan)

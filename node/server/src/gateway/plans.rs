@@ -8,7 +8,7 @@ use cluster::message::ProgramId;
 use parking_lot::Mutex;
 use transport::Address;
 use vm::Program;
-use vm::migration::{AcceptedRisks, ManualPair, Plan};
+use vm::migration::{AcceptedRisks, ManualPair, Plan, RenamedInputs};
 
 use super::{Gateway, GatewayError};
 
@@ -56,6 +56,14 @@ fn may_skip_version(old: &Program, new: &Program, worker: &str) -> bool {
     let version = |program: &Program| Some(program.worker(worker)?.class()?.version);
     let both = version(old).zip(version(new));
     both.is_some_and(|(was, is)| is.saturating_sub(was) > 1)
+}
+
+fn renamed_inputs(old: &Program, new: &Program, worker: &str) -> Option<RenamedInputs> {
+    // The comparison parses both programs, which the many actors of a project need not wait for.
+    old.worker(worker)
+        .filter(|it| it.is_async() && (it.class().is_none() || old.is_workflow(it)))?;
+    let renamed = compiler::input_change(old, new, worker)?.renamed;
+    (!renamed.required.is_empty()).then_some(renamed)
 }
 
 impl Gateway {
@@ -120,6 +128,8 @@ impl Gateway {
             let planning = tokio::task::spawn_blocking(move || {
                 let via: Vec<&Program> = via.iter().map(Arc::as_ref).collect();
                 let plan = Plan::through(&old, &via, &new, &worker, accepted, &pairs);
+                let inputs = renamed_inputs(&old, &new, &worker).filter(|_| !accepted.shape);
+                let plan = plan.map(|plan| plan.with_renamed_inputs(inputs));
                 plan.map(|plan| Bytes::from(plan.for_semantics(semantics).encode()))
             });
             let planned = planning.await.map_err(|error| invalid(&error))?;

@@ -160,6 +160,44 @@ export const Plan = workflow(async input => {{ for (;;) {{ await sleep({period})
 }
 
 #[test]
+fn a_rollback_leaves_a_loop_whose_input_the_earlier_code_cannot_read() {
+    let source = |price: &str| {
+        format!(
+            "import {{ sleep, state, upgrade, workflow }} from 'troupe';
+export const Plan = workflow(async input => {{
+  const bill = state({{ last: '', rounds: 0 }});
+  for (;;) {{ await upgrade(); bill.last = {price}; bill.rounds++; await sleep(50); }}
+}}, {{ query: {{ bill: bill => bill }} }});"
+        )
+    };
+    let shop = Shop::with(&source("`old ${input.cents * 1}`"));
+    shop.troupe(r#"start Plan --key early --input {"cents":5} --wait turn"#)
+        .expect_code(0);
+    let renamed = source("`new ${input.price ?? input.cents}`");
+    shop.deploy(&renamed).expect_code(0);
+    shop.troupe(r#"start Plan --key late --input {"price":7} --wait turn"#)
+        .expect_code(0);
+    let bill = |key: &str| shop.troupe(&format!("get Plan/{key} --query bill")).json();
+    let bills_later = |key: &str| {
+        let rounds = bill(key)["rounds"].as_u64().unwrap();
+        until("further rounds", TIMEOUT, || {
+            let now = bill(key);
+            (now["rounds"].as_u64()? > rounds + 2).then(|| now["last"].clone())
+        })
+    };
+    assert_eq!(bills_later("early"), "new 5");
+
+    let rollback = shop.troupe("rollback Plan").expect_code(1);
+    rollback.reports(&["1 instance of Plan (such as late)"]);
+    assert_eq!(bills_later("early"), "old 5");
+    assert_eq!(bills_later("late"), "new 7");
+
+    let fixed = source("`fixed ${input.cents ?? input.price}`");
+    shop.deploy(&fixed).expect_code(0);
+    assert_eq!(bills_later("late"), "fixed 7");
+}
+
+#[test]
 fn a_rollback_names_the_commands_for_suspended_runs_and_dead_letters() {
     let good = "import { actor, schedule, sleep, workflow } from 'troupe';
 export const Alarm = actor(class { plan() { schedule.set('ring', { after: 1 }); } ring() { /* bug */ } });

@@ -11,6 +11,7 @@ use oxc_ast::ast::{
 use oxc_semantic::NodeId;
 use oxc_span::GetSpan;
 use vm::Program;
+use vm::migration::RenamedInputs;
 use vm::source::Lookup;
 
 use super::call_sites::call_sites;
@@ -20,18 +21,40 @@ use crate::syntax::parsed::{File, with_file};
 
 /// How a workflow uses the properties of its input.
 #[derive(Debug, Default)]
-pub struct InputReads {
+struct InputReads {
     /// All that it reads.
-    pub all: BTreeSet<String>,
+    all: BTreeSet<String>,
     /// Those that a run uses after an `upgrade()` without a default or a test.
-    pub required: BTreeSet<String>,
+    required: BTreeSet<String>,
     /// Those that it assigns, and the names of its variables. Either may supply a value that the input lacks.
-    pub supplied: BTreeSet<String>,
+    supplied: BTreeSet<String>,
+}
+
+/// The difference between the properties that two programs read from the input of a loop.
+#[derive(Debug)]
+pub struct InputChange {
+    /// Those that only the new code reads, or that only it requires.
+    pub added: BTreeSet<String>,
+    /// Those that are no longer read, and the added ones for which a run has no other value.
+    pub renamed: RenamedInputs,
+}
+
+/// Compares the reads of a loop in two programs. Returns `None` unless the new one has ceased to read a property.
+#[must_use]
+pub fn input_change(old: &Program, new: &Program, worker: &str) -> Option<InputChange> {
+    let before = input_reads(old, worker)?;
+    let after = input_reads(new, worker)?;
+    let gone = &before.all - &after.all;
+    let newly_required = &after.required - &before.required;
+    let required = &newly_required - &before.supplied;
+    (!gone.is_empty()).then(|| InputChange {
+        added: &(&after.all - &before.all) | &required,
+        renamed: RenamedInputs { gone, required },
+    })
 }
 
 /// Returns the reads of a workflow, unless it cannot reach an `upgrade()`.
-#[must_use]
-pub fn input_reads(program: &Program, worker: &str) -> Option<InputReads> {
+fn input_reads(program: &Program, worker: &str) -> Option<InputReads> {
     let definition = program.worker(worker)?;
     let span = definition.span.start..=definition.span.end;
     let upgrades = call_sites(program).upgrades;

@@ -6,6 +6,6 @@ mod keyed_steps;
 mod upgrades;
 
 pub use call_sites::{CallSite, CallSites, call_sites};
-pub use inputs::{InputReads, input_reads};
+pub use inputs::{InputChange, input_change};
 pub use keyed_steps::{KeyedSteps, keyed_steps};
 pub use upgrades::upgrade_calls;

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use api::StrandedView;
+use compiler::InputChange;
 use futures::future::try_join_all;
 use vm::{Program, Semantics};
 
-use super::{Moves, calls_upgrade};
+use super::Moves;
 use crate::deployment::Deployment;
 use crate::deployment::migrate::Follower;
 use crate::gateway::GatewayError;
@@ -17,30 +19,10 @@ use crate::gateway::queries::{InputSearch, OutdatedInput};
 pub(crate) struct InputFindings {
     /// Those without which a stored run cannot continue correctly.
     pub(crate) problems: BTreeSet<String>,
-    /// Those that are uncertain, or that a rollback renames.
+    /// Those that are uncertain.
     pub(crate) warnings: BTreeSet<String>,
-}
-
-/// The difference between the properties that two programs read.
-struct InputChange {
-    /// Those that only the old code reads.
-    gone: BTreeSet<String>,
-    /// Those that only the new code reads, or that only it requires.
-    added: BTreeSet<String>,
-    /// Those of them for which a run has no other value.
-    required: BTreeSet<String>,
-}
-
-fn compare(old: &Program, new: &Program, worker: &str) -> Option<InputChange> {
-    let before = compiler::input_reads(old, worker)?;
-    let after = compiler::input_reads(new, worker)?;
-    let newly_required = &after.required - &before.required;
-    let required = &newly_required - &before.supplied;
-    Some(InputChange {
-        gone: &before.all - &after.all,
-        added: &(&after.all - &before.all) | &required,
-        required,
-    })
+    /// The runs that cannot follow a return to earlier code.
+    pub(crate) stranded: Vec<StrandedView>,
 }
 
 fn describe(follower: &Follower, gone: &BTreeSet<String>, added: &str, runs: &str) -> String {
@@ -67,23 +49,37 @@ impl Deployment {
                 let Some(change) = self.input_change(follower, &old).await? else {
                     continue;
                 };
+                let gone = &change.renamed.gone;
                 for added in &change.added {
                     let query = OutdatedInput {
                         name: follower.name.clone(),
                         program,
-                        present: change.gone.clone(),
+                        present: gone.clone(),
                         absent: added.clone(),
                     };
-                    let (runs, is_certain) = match self.search_inputs(&query).await? {
-                        InputSearch::Found(key) => (format!("its runs (such as {key}) keep"), true),
-                        InputSearch::Incomplete => ("its runs keep".to_owned(), false),
+                    let is_required = change.renamed.required.contains(added);
+                    let (key, count) = match self.search_inputs(&query).await? {
+                        InputSearch::Found { key, count } => (key, count),
+                        InputSearch::Incomplete => {
+                            let line = describe(follower, gone, added, "its runs keep");
+                            findings.warnings.insert(line);
+                            continue;
+                        }
                         InputSearch::Absent => continue,
                     };
-                    let line = describe(follower, &change.gone, added, &runs);
-                    if is_certain && change.required.contains(added) && !follower.is_back {
-                        findings.problems.insert(line);
-                    } else {
+                    let runs = format!("its runs (such as {key}) keep");
+                    let line = describe(follower, gone, added, &runs);
+                    if !is_required {
                         findings.warnings.insert(line);
+                    } else if follower.is_back {
+                        findings.stranded.push(StrandedView {
+                            name: follower.name.name().to_owned(),
+                            instances: count,
+                            examples: vec![key],
+                            why: line,
+                        });
+                    } else {
+                        findings.problems.insert(line);
                     }
                 }
             }
@@ -101,13 +97,11 @@ impl Deployment {
         let new = Arc::clone(&follower.program);
         let worker = follower.name.name().to_owned();
         // This parses the sources of both programs.
-        let comparison = tokio::task::spawn_blocking(move || {
-            calls_upgrade(&old).then(|| compare(&old, &new, &worker))?
-        });
-        let change = comparison
+        let comparison =
+            tokio::task::spawn_blocking(move || compiler::input_change(&old, &new, &worker));
+        comparison
             .await
-            .map_err(|error| GatewayError::BadRequest(error.to_string()))?;
-        Ok(change.filter(|it| !it.gone.is_empty()))
+            .map_err(|error| GatewayError::BadRequest(error.to_string()))
     }
 
     async fn search_inputs(&self, query: &OutdatedInput) -> Result<InputSearch, GatewayError> {
@@ -117,14 +111,7 @@ impl Deployment {
         }
         let shards = self.gateway.shards().into_iter();
         let reads = shards.map(|shard| self.gateway.read(shard, query.clone()));
-        let mut result = InputSearch::Absent;
-        for part in try_join_all(reads).await? {
-            match part {
-                InputSearch::Found(_) => return Ok(part),
-                InputSearch::Incomplete => result = part,
-                InputSearch::Absent => {}
-            }
-        }
-        Ok(result)
+        let parts = try_join_all(reads).await?.into_iter();
+        Ok(parts.fold(InputSearch::Absent, InputSearch::merge))
     }
 }

@@ -49,6 +49,7 @@ impl Deployment {
             problems.extend(undecided);
             problems.extend(inputs.problems);
             deploy.warnings.extend(inputs.warnings);
+            deploy.left_behind = inputs.stranded;
             // This follows the check of the moves, so that it finds their plans in the cache.
             let outdated = Box::pin(self.outdated_constants(moves));
             let returning = Box::pin(self.returning_variables(moves));

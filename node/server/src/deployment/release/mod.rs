@@ -77,8 +77,9 @@ pub struct Deploy {
     kind: RolloutKind,
     migrate: Option<MigrateRequest>,
     removed: Vec<String>,
-    /// The actors that a rollback undeploys although they have instances.
-    undeployed_actors: Vec<api::StrandedView>,
+    /// The instances that stay on reverted code without an attempt to move them: undeployed actors, and loops whose input
+    /// the earlier code cannot read.
+    left_behind: Vec<api::StrandedView>,
     origins: Vec<(String, Option<WorkerOrigin>)>,
     webhooks: Vec<ProjectWebhooks>,
     /// The version of the system state before anything was read for this change.

@@ -38,10 +38,10 @@ impl Deploy {
         views.collect()
     }
 
-    /// Returns the actors that stay on the code that this change reverts, other than to finish a method.
+    /// Returns the actors and loops that stay on the code that this change reverts, other than to finish a method.
     #[must_use]
     pub fn stranded(&self) -> Vec<StrandedView> {
-        let mut stranded = self.undeployed_actors.clone();
+        let mut stranded = self.left_behind.clone();
         if self.is_dry_run() && self.migrate.as_ref().is_some_and(|it| it.restart) {
             return stranded;
         }
@@ -197,7 +197,8 @@ impl Deployment {
             deploy.notes.push(format!(
                 "the rollback undeploys {names}, which release {number} does not have"
             ));
-            deploy.undeployed_actors = self.undeployed_actors(deploy).await;
+            let actors = self.undeployed_actors(deploy).await;
+            deploy.left_behind.extend(actors);
         }
         let removals = self.removal_notes(&deploy.namespace, &deploy.removed).await;
         deploy.notes.extend(removals);

@@ -48,7 +48,7 @@ query!(SetAsideNames -> BTreeSet<String>, tags(177, 177), long, |this, gateway, 
     Ok(names)
 });
 
-/// Searches the first page of a worker's instances for a run whose input has one property and lacks another.
+/// Searches the first page of a worker's instances for the runs whose input has one property and lacks another.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OutdatedInput {
     /// The worker.
@@ -64,17 +64,39 @@ pub struct OutdatedInput {
 /// The result of [`OutdatedInput`].
 #[derive(Debug, Serialize, Deserialize)]
 pub enum InputSearch {
-    /// The run with this key has such an input.
-    Found(String),
+    /// Some runs have such an input.
+    Found {
+        /// The key of one of them.
+        key: String,
+        /// Their number.
+        count: u64,
+    },
     /// No run has.
     Absent,
     /// The page has none, but further instances may exist.
     Incomplete,
 }
 
+impl InputSearch {
+    /// Combines the results for two sets of runs.
+    #[must_use]
+    pub fn merge(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Found { key, count }, Self::Found { count: more, .. }) => Self::Found {
+                key,
+                count: count + more,
+            },
+            (found @ Self::Found { .. }, _) | (_, found @ Self::Found { .. }) => found,
+            (Self::Absent, Self::Absent) => Self::Absent,
+            _ => Self::Incomplete,
+        }
+    }
+}
+
 query!(OutdatedInput -> InputSearch, tags(178, 178), long, |this, gateway, reader| {
     let views = query::instances(reader, this.name.namespace(), Some(&this.name), None, PAGE)?;
     let runs = views.iter().filter(|it| it.status == InstanceStatus::Running && it.program == this.program);
+    let mut result = if views.len() < PAGE { InputSearch::Absent } else { InputSearch::Incomplete };
     for view in runs {
         let decode = || query::decoded_program(reader, view.program);
         if let Some(program) = gateway.programs.get(view.program, decode)?
@@ -82,10 +104,11 @@ query!(OutdatedInput -> InputSearch, tags(178, 178), long, |this, gateway, reade
             && worker.config().property(&this.absent).is_none()
             && this.present.iter().any(|it| worker.config().property(it).is_some())
         {
-            return Ok(InputSearch::Found(view.address.key().unwrap_or_default().to_owned()));
+            let key = view.address.key().unwrap_or_default().to_owned();
+            result = result.merge(InputSearch::Found { key, count: 1 });
         }
     }
-    Ok(if views.len() < PAGE { InputSearch::Absent } else { InputSearch::Incomplete })
+    Ok(result)
 });
 
 /// Predicts for a page of actors where a route takes them once they are idle. It replays no running method.
