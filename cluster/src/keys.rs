@@ -107,6 +107,8 @@ pub(crate) const TRACING: [u8; 2] = [SEMANTICS, 1];
 pub(crate) const TIME_ZONES: [u8; 2] = [SEMANTICS, 2];
 /// The record from which the salts of idempotency keys derive.
 pub(crate) const KEY_SALTS: [u8; 2] = [SEMANTICS, 3];
+/// The time until which new requests are withheld, since the last planned change of leader.
+pub(crate) const WITHHOLDING: [u8; 2] = [SEMANTICS, 4];
 /// The replaced signatures of each method.
 pub(crate) const SIGNATURES: [u8; 2] = [SEMANTICS, b's'];
 /// The version of the activation that first deployed each program.
@@ -114,6 +116,15 @@ pub(crate) const FIRST_VERSIONS: [u8; 2] = [SEMANTICS, b'v'];
 
 /// The aliases of renamed workers, and the undeployed actors whose schedules are held.
 pub(crate) const NAME_CHANGES: [u8; 2] = [META, NAME];
+
+/// The kinds of timers that remove an ended run, and a step's stored result.
+pub(crate) const RETIRE_TIMER: u8 = 4;
+pub(crate) const STEP_RESULT_TIMER: u8 = 12;
+
+/// Returns whether a key is that of a timer which only removes data.
+pub(crate) fn is_retention_timer(key: &[u8]) -> bool {
+    key.first() == Some(&TIMER) && matches!(key.get(9), Some(&(RETIRE_TIMER | STEP_RESULT_TIMER)))
+}
 
 /// The number of dead letters that were removed out of order.
 pub(crate) const DEAD_LETTER_GAPS: [u8; 2] = [META, DEAD_LETTER];

@@ -62,7 +62,7 @@ pub use past_settings::{
     deploys, limits_since, served_at, served_before, time_zones, time_zones_since,
 };
 pub(crate) use pending_work::earliest_timer_ms;
-pub use pending_work::{PendingWork, pending_work, state_version};
+pub use pending_work::{ExpiredPage, PendingWork, expired, pending_work, state_version};
 pub use programs::{
     active_program, decoded_program, installed_program, open_states, recent_programs, run,
     scan_program_users, shared_program_version, shown_result,
@@ -74,6 +74,7 @@ pub use services::{
     OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, gates, open_requests,
     requests_waiting, service_backlog,
 };
+pub(crate) use settings::withholds_until_ms;
 pub use settings::{is_tracing, limits, semantics};
 pub use sources::sources;
 pub use step_times::{PointInTime, executed_at, last_step_at};

@@ -181,6 +181,8 @@ pub(crate) struct Records {
     pub(crate) observed: bool,
     /// Whether turns record the spans of their programs.
     pub(crate) is_tracing: bool,
+    /// Until this time, the leader must ask before it sends a new request.
+    pub(crate) withholds_until_ms: u64,
     pub(crate) monitor: Option<Arc<dyn TurnMonitor>>,
     /// Events not yet taken, if event collection is enabled.
     pub(crate) events: Option<Vec<Event>>,
@@ -301,6 +303,7 @@ impl Records {
             key_salts: state::key_salts::KeySalts::load(&*store)?,
             observed: false,
             is_tracing: query::is_tracing(&*store)?,
+            withholds_until_ms: query::withholds_until_ms(&*store)?,
             monitor: None,
             events: None,
             now_ms: meta.time_ms,
@@ -576,6 +579,9 @@ impl Shard {
         }
         if records.is_tracing {
             hasher.update(&keys::TRACING);
+        }
+        if records.withholds_until_ms > 0 {
+            hasher.update(&records.withholds_until_ms.to_le_bytes());
         }
         if let Some(release) = &records.limits.turn.time_zones {
             hasher.update(release.version().as_bytes());

@@ -53,6 +53,17 @@ groups:
             {{ $labels.instance }} in {{ $labels.troupe_cluster }} is running, but its readiness probe fails.
           runbook_url: docs/troubleshooting.md#troupenodenotready
 
+      - alert: TroupeNodeStalled
+        expr: troupe_node_stalled == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A Troupe node makes no progress.
+          description: >-
+            {{ $labels.instance }} in {{ $labels.troupe_cluster }} is running, but its disk hangs or its messages are lost.
+          runbook_url: docs/troubleshooting.md#troupenodestalled
+
       - alert: TroupeNodeRestarting
         expr: resets(process_cpu_seconds_total{troupe_cluster!=""}[30m]) >= 3
         for: 1m

@@ -104,6 +104,20 @@ tests:
         eval_time: 9m
         exp_samples: []
 
+  - name: TroupeNodeStalled
+    interval: 1m
+    input_series:
+      - { series: 'troupe_node_stalled{troupe_cluster="a", instance="1"}', values: 0 1x3 0x3 }
+      - { series: 'troupe_node_stalled{troupe_cluster="b", instance="1"}', values: 0 0 1 0x5 }
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeNodeStalled", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", instance="1", severity="critical"}', value: 1 }
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeNodeStalled", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: []
+
   - name: TroupeNodeRestarting
     interval: 1m
     input_series:

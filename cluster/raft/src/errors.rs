@@ -80,9 +80,9 @@ pub enum ProposeError {
         /// The current leader, if known.
         hint: Option<NodeId>,
     },
-    /// The proposal queue is full.
+    /// The proposal queue is full, or its delay is too long.
     #[error(
-        "E-overloaded: the proposal queue of {group} is full; try again in {retry_after_ms} ms"
+        "E-overloaded: {group} gets more requests than it can process; try again in {retry_after_ms} ms"
     )]
     Overloaded {
         /// The group's display name.

@@ -150,6 +150,10 @@ pub enum Command {
     Deadlock(DeadlockRequest),
     /// Store the route along which the instances of an actor follow a deploy. Requires semantics version 7.
     Offer(Offer),
+    /// Withhold new requests for a moment, because leadership is about to move. Requires semantics version 7.
+    WithholdRequests,
+    /// Fire these timers of retention, which `query::expired` has found, and no others. Requires semantics version 7.
+    Expire(Vec<Bytes>),
 }
 
 /// A request to resume a run.

@@ -66,7 +66,7 @@ pub struct RatePermit {
 
 /// The leader's permission to send a request. The number counts the returns of the request to its shard, so that a
 /// repeated report has no effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Clearance {
     /// The request may be sent, but the shard cannot rule out another attempt of its call.
     Shared,
@@ -277,6 +277,20 @@ pub enum RequestEvent {
         /// Whether the request may have been sent under it.
         is_used: bool,
     },
+    /// A leader that is about to step down keeps waiting for a response. Repeating the event only asks whether that is
+    /// still needed. Requires semantics version 7.
+    Lease(Lease),
+    /// The attempt of a lease, which was sent with this clearance, has reached no handler. Requires semantics version 7.
+    Returned(Lease, Clearance),
+}
+
+/// A former leader's claim on an attempt that it has sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lease {
+    /// The attempt.
+    pub attempt: u32,
+    /// The time at which the claim ends, in milliseconds since 1970.
+    pub until_ms: u64,
 }
 
 impl RequestEvent {
@@ -291,6 +305,8 @@ impl RequestEvent {
             | RequestEvent::NoResponse { .. }
             | RequestEvent::Unsent(_)
             | RequestEvent::Renew { .. }
+            | RequestEvent::Lease(_)
+            | RequestEvent::Returned(..)
             | RequestEvent::Release(_) => 0,
         }
     }

@@ -39,6 +39,34 @@ pub(crate) fn earliest_timer_ms(reader: &dyn StateRead) -> Result<Option<u64>, Q
     Ok(first.and_then(|(key, _)| Some(u64::from_be_bytes(*key.get(1..)?.first_chunk()?))))
 }
 
+/// One page of a search for the timers of retention that are due.
+#[derive(Debug)]
+pub struct ExpiredPage {
+    /// Their keys, for `Command::Expire`.
+    pub timers: Vec<Bytes>,
+    /// The key of the last due timer of any kind that the search has seen, unless there was none.
+    pub last: Option<Bytes>,
+}
+
+/// Searches the next `limit` timers that are due at `now_ms` for those that end a retention.
+pub fn expired(
+    reader: &dyn StateRead,
+    now_ms: u64,
+    after: Option<&[u8]>,
+    limit: usize,
+) -> Result<ExpiredPage, QueryError> {
+    let from = after.map_or_else(|| vec![keys::TIMER], crate::store::successor);
+    let until = keys::timer(now_ms.saturating_add(1), 0, 0, 0);
+    let due = reader.scan(&from, Some(&until), limit)?;
+    let last = due.last().map(|(key, _)| key.clone());
+    let due_keys = due.into_iter().map(|(key, _)| key);
+    let timers = due_keys.filter(|key| keys::is_retention_timer(key));
+    Ok(ExpiredPage {
+        timers: timers.collect(),
+        last,
+    })
+}
+
 /// Returns the work that a shard has left.
 pub fn pending_work(reader: &dyn StateRead) -> Result<PendingWork, QueryError> {
     let version = state_version(reader)?;

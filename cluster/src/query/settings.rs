@@ -18,6 +18,12 @@ pub fn is_tracing(reader: &dyn StateRead) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::TRACING)?.is_some())
 }
 
+/// Returns the time until which new requests are withheld.
+pub(crate) fn withholds_until_ms(reader: &dyn StateRead) -> Result<u64, QueryError> {
+    let stored = reader.get(&keys::WITHHOLDING)?;
+    stored.map_or(Ok(0), |bytes| decode(&keys::WITHHOLDING, &bytes))
+}
+
 /// Returns the active limits; the defaults if none were set.
 pub fn limits(reader: &dyn StateRead) -> Result<ShardLimits, QueryError> {
     match reader.get(&[keys::LIMITS])? {

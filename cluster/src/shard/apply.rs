@@ -104,6 +104,8 @@ impl Shard {
             Command::Kill(request) => commands::kill::apply(self, request),
             Command::Cancel(request) => commands::kill::cancel(self, request),
             Command::TimerFired => commands::timer::apply(&mut self.workers),
+            Command::Expire(timers) => commands::timer::expire(&mut self.workers, timers),
+            Command::WithholdRequests => Ok(self.workers.routing.records.withhold_requests()),
             Command::EffectDone(done) if self.workers.routing.records.uses_dispatchers() => {
                 commands::service_report::apply_legacy(&mut self.workers, done)
             }

@@ -18,6 +18,7 @@ mod read;
 mod reader;
 mod reclaim;
 mod record;
+mod references;
 mod replace;
 mod scrub;
 mod split;

@@ -113,6 +113,8 @@ pub enum BatchAction {
     Dismiss,
     /// Resend the calls of each instance that wait for a retry, with the same idempotency keys
     Retry,
+    /// Permanently remove each ended instance with its history, output, replies and dead letters
+    Erase,
 }
 
 /// The body of `POST /v1/batches`. It must have exactly one of `filter`, `instances` and `selection`.

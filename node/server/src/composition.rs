@@ -171,10 +171,10 @@ impl Node {
             ),
         }
         if let Some(sink) = &self.sink {
-            sink.flush().await;
+            sink.close().await;
         }
         if let Some(console) = &self.console {
-            console.flush().await;
+            console.close().await;
         }
     }
 

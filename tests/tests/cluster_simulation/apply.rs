@@ -19,6 +19,9 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 const LATE_ONE_IN: usize = 8;
 const LATE_MS_MAX: usize = 4;
 
+/// The delay of a log writer that makes no progress until it gets another delay.
+pub(crate) const HUNG: u64 = u64::MAX;
+
 /// The lane whose jobs wait, as behind a long turn.
 pub(crate) type Stalled = Arc<Mutex<Option<u32>>>;
 
@@ -94,9 +97,15 @@ impl ApplyThreads for ApplyTasks {
         let (log, writer) = Log::open(disk, config)?;
         let (random, slow_ms) = (Arc::clone(&self.random), Arc::clone(&self.slow_ms));
         let pause = move || {
-            let slow_ms = slow_ms.load(Ordering::Relaxed) as usize;
-            let pause_ms = random.lock().unwrap().below(slow_ms + 1) as u64;
-            tokio::time::sleep(Duration::from_millis(pause_ms))
+            let (random, slow_ms) = (Arc::clone(&random), Arc::clone(&slow_ms));
+            async move {
+                while slow_ms.load(Ordering::Relaxed) == HUNG {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                }
+                let slow_ms = slow_ms.load(Ordering::Relaxed) as usize;
+                let pause_ms = random.lock().unwrap().below(slow_ms + 1) as u64;
+                tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+            }
         };
         tokio::spawn(writer.drive(pause));
         let threads = LogThreads::without_threads(&log);

@@ -144,10 +144,7 @@ impl Faults {
             7 | 8 => self.partition(now_ms, at, machines.len()),
             9 => {
                 let slow_ms = self.between(20, 150);
-                self.trace.record(format_args!("slow {at} {slow_ms}"));
-                if let Some(incarnation) = &machine.incarnation {
-                    incarnation.slow_ms.store(slow_ms, Ordering::Relaxed);
-                }
+                self.slow_down(machine, slow_ms);
                 self.disks_ms = now_ms + self.between(200, 1_500);
             }
             10 => {
@@ -210,6 +207,22 @@ impl Faults {
         self.links_ms = machine.map_or(0, |_| u64::MAX);
         if let Some(machine) = machine {
             self.cut_off(machine, self.shape.machines, (true, true));
+        }
+    }
+
+    /// Blocks the links from a machine or those to it, until `heal`.
+    pub(crate) fn isolate_one_way(&mut self, machine: usize, directions: (bool, bool)) {
+        self.links_ms = u64::MAX;
+        self.cut_off(machine, self.shape.machines, directions);
+    }
+
+    /// Delays each write of a machine's log by up to `slow_ms`, until `heal`.
+    pub(crate) fn slow_down(&mut self, machine: &Machine, slow_ms: u64) {
+        self.trace
+            .record(format_args!("slow {} {slow_ms}", machine.number));
+        self.disks_ms = u64::MAX;
+        if let Some(incarnation) = &machine.incarnation {
+            incarnation.slow_ms.store(slow_ms, Ordering::Relaxed);
         }
     }
 

@@ -51,6 +51,7 @@ pub(crate) struct Machine {
     /// Whether the machine may crash while a store splits.
     pub(crate) crashes_in_splits: Arc<AtomicBool>,
     stalled: Stalled,
+    has_lost_files: bool,
     identity: MemoryDisk,
     log: MemoryDisk,
     spool: MemoryDisk,
@@ -95,6 +96,7 @@ impl Machine {
             votes: Votes::default(),
             crashes_in_splits: Arc::default(),
             stalled: Stalled::default(),
+            has_lost_files: false,
             identity: MemoryDisk::default(),
             log: MemoryDisk::default(),
             spool: MemoryDisk::default(),
@@ -262,10 +264,24 @@ impl Machine {
         incarnation.end();
     }
 
-    /// Whether a replica on this machine ever needed repair. That is a bug, as no simulated fault loses flushed data.
+    /// Crashes the machine, which then restarts without the files of its store.
+    pub(crate) fn lose_store(&mut self) {
+        self.crash();
+        self.stores = MemoryStores::new(FlushMode::OnDemand);
+        self.has_lost_files = true;
+    }
+
+    /// Crashes the machine, which then restarts without the payloads that its log refers to.
+    pub(crate) fn lose_payloads(&mut self) {
+        self.crash();
+        self.payloads = MemoryDisk::default();
+        self.has_lost_files = true;
+    }
+
+    /// Whether a replica on this machine needed repair although it has lost no flushed data, which is a bug.
     pub(crate) fn was_repaired(&self) -> bool {
         let files = self.identity.list().unwrap();
-        files.iter().any(|name| name == "repairs")
+        !self.has_lost_files && files.iter().any(|name| name == "repairs")
     }
 
     /// Returns the node's Raft groups, or `None` if the node is down or still starting.

@@ -24,6 +24,7 @@ mod endings;
 mod entropy;
 mod faults;
 mod heirs;
+mod impairments;
 mod leases;
 mod machine;
 mod mail;
@@ -93,15 +94,27 @@ fn one_seed() {
 /// Plays one scenario of accepted work for each seed.
 #[test]
 fn seeds_of_accepted_work() {
+    play_seeds("seeds_of_accepted_work", SCENARIO_SEEDS, scenarios::run);
+}
+
+/// Impairs one node for each seed. By default, each kind of impairment occurs once.
+#[test]
+fn seeds_of_impairments() {
+    let kinds = impairments::Impairment::ALL.len() as u64;
+    play_seeds("seeds_of_impairments", kinds, impairments::run);
+}
+
+/// Runs the calling test again in a process for each seed, where it calls `play`.
+fn play_seeds(test: &str, default_count: u64, play: fn(u64) -> String) {
     if std::env::var_os(PROCESS).is_some() {
         prepare_process();
-        println!("{REPORT}{}", scenarios::run(tests::budget::first_seed()));
+        println!("{REPORT}{}", play(tests::budget::first_seed()));
         return;
     }
     let trace = std::env::var_os("TROUPE_SIMULATION_TRACE");
     let trace = trace.as_ref().map(Path::new);
-    let failures = parallel_map(simulation_seeds(SCENARIO_SEEDS), |seed| {
-        let run = process_of("seeds_of_accepted_work", seed, Bug::None, trace);
+    let failures = parallel_map(simulation_seeds(default_count), |seed| {
+        let run = process_of(test, seed, Bug::None, trace);
         println!("{}", run.report.as_ref().unwrap_or(&run.stderr_text));
         run.report.is_none().then_some(seed)
     });

@@ -119,12 +119,37 @@ impl World {
         } else if bug == Bug::None && is_current && seed.is_multiple_of(2) {
             world.script = program::ASYNC;
         }
-        for number in 1..=CLIENTS {
-            let random = Random::new(world.random.bits());
-            let client = Client::new(number, random, world.trace.clone());
-            world.clients.push(client);
-        }
+        world.add_clients();
         world
+    }
+
+    fn add_clients(&mut self) {
+        for number in 1..=CLIENTS {
+            let random = Random::new(self.random.bits());
+            let client = Client::new(number, random, self.trace.clone());
+            self.clients.push(client);
+        }
+    }
+
+    /// Starts three nodes that each have all shards, with idle clients and without random faults.
+    pub(crate) fn for_impairment(seed: u64) -> Self {
+        let mut random = Random::new(seed);
+        let mut shape = Shape::alone([1, 2, SHARDS][random.below(3)]);
+        shape.machines = NODES;
+        let mut world = Self::of_shape(shape, random, Trace::new());
+        world.add_clients();
+        world.found();
+        world.mode = Mode::Opening;
+        world
+    }
+
+    /// Starts the founding nodes, and deploys the script.
+    fn found(&mut self) {
+        (0..NODES).for_each(|at| self.machines[at].start());
+        self.until("the cluster is ready", |world| {
+            world.machines[..NODES].iter().all(Machine::is_ready)
+        });
+        self.deploy();
     }
 
     /// Creates a world without clients, whose machines have not started.
@@ -205,11 +230,7 @@ impl World {
 
     /// Runs all phases before the final checks.
     pub(crate) fn run(&mut self) {
-        (0..NODES).for_each(|at| self.machines[at].start());
-        self.until("the cluster is ready", |world| {
-            world.machines[..NODES].iter().all(Machine::is_ready)
-        });
-        self.deploy();
+        self.found();
         let shop = self.shop.take();
         shop.iter().for_each(|shop| shop.open(self));
         self.shop = shop;

@@ -387,5 +387,13 @@ predicates! {
         routes_actors,
         /// One command of the system group records a deploy and its release, and the cluster completes an interrupted one.
         numbers_releases,
+        /// A planned change of leader withholds new requests, and leases the open ones to the leader that has sent them.
+        hands_over_requests,
+        /// A leader with a full disk fires the timers of retention apart from the others.
+        expires_separately,
+        /// A batch can erase instances.
+        erases_in_batches,
+        /// The spans of undos and of schedules have names, and a try contains its writes.
+        names_all_spans,
     }
 }

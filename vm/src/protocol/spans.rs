@@ -81,13 +81,27 @@ pub enum Operation {
     Resume,
     /// The rest of a run whose start was not traced.
     Rest,
+    /// The work of an actor that begins by sending the scheduled call of this method.
+    Schedule(String),
+    /// The moment at which a step with this name begins to wait for another attempt.
+    Retry(Option<String>),
+    /// The moment at which a request is made. It is exported only if the request stays open.
+    OpenRequest {
+        /// The request, whose span is the parent.
+        request: Box<Request>,
+        /// The name of its step.
+        step: Option<String>,
+    },
 }
 
 impl Operation {
     /// Returns whether this is a run or a part of one.
     #[must_use]
     pub fn is_run(&self) -> bool {
-        matches!(self, Operation::Run | Operation::Rest)
+        matches!(
+            self,
+            Operation::Run | Operation::Rest | Operation::Schedule(_)
+        )
     }
 }
 
@@ -140,6 +154,8 @@ pub enum WaitKind {
     Value,
     /// For the `timeout` of a step. The script has no such wait, so its span is not exported.
     StepTimeout,
+    /// For an operator to resume the run.
+    Operator,
 }
 
 /// A span that has begun.

@@ -3,6 +3,7 @@
 //! Recording only observes a turn. It changes no heap and charges nothing, so a turn has the same result with and
 //! without it. Ids derive from the turn's input, so all replicas compute the same spans.
 
+mod notices;
 mod outcomes;
 mod recorder;
 mod requests;
@@ -14,7 +15,7 @@ pub use crate::protocol::spans::{
 };
 pub(crate) use outcomes::end_all;
 pub(crate) use recorder::Recorder;
-pub(crate) use requests::type_of;
+pub(crate) use requests::{is_schedule_probe, type_of};
 
 /// The spans that one turn has ended.
 #[derive(Clone, Debug, Default, PartialEq)]

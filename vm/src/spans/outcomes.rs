@@ -11,6 +11,7 @@ use crate::protocol::spans::{
 impl Recorder {
     /// Stores the open spans of a run that waits.
     pub(crate) fn store(mut self, core: &mut RunCore) -> TurnSpans {
+        self.announce_requests();
         self.announce_wait();
         let segments = self.open.spans.iter().filter(|open| open.is_segment);
         let idle = segments.filter(|open| !self.has_open_descendant(open.key));
@@ -23,6 +24,7 @@ impl Recorder {
         let current = self.current();
         let is_needed = !self.open.spans.is_empty() || self.open.last_segment.is_some();
         core.spans = is_needed.then(|| Arc::new(self.open));
+        self.ended.append(&mut self.notices);
         TurnSpans {
             ended: self.ended,
             current,
@@ -130,7 +132,7 @@ impl Recorder {
     }
 
     /// Returns the name of the innermost step, undo or span of the script that is or contains a span.
-    fn name_around<'a>(&'a self, span: &'a Span) -> Option<String> {
+    pub(super) fn name_around<'a>(&'a self, span: &'a Span) -> Option<String> {
         let parent_of = |span: &&'a Span| {
             let open = self.open.spans.iter().map(|it| &it.span);
             let mut spans = open.chain(self.ended.iter().map(|it| &it.span));

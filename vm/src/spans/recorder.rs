@@ -13,6 +13,7 @@ use crate::protocol::spans::{
 };
 use crate::protocol::{RunCore, TurnContext};
 use js::codes::{CANCELLED, TIMED_OUT};
+use js::data::Address;
 
 /// The number of open spans of a run. Further ones are left out.
 const OPEN_MAX: usize = 1000;
@@ -45,6 +46,12 @@ impl OpenSpan {
 pub(crate) struct Recorder {
     pub(super) open: OpenSpans,
     pub(super) ended: Vec<EndedSpan>,
+    /// These are exported only if the turn is committed and the run continues.
+    pub(super) notices: Vec<EndedSpan>,
+    /// Whether the semantics version has `names_all_spans`, which changes the stored spans.
+    pub(crate) names_all: bool,
+    /// The address of the instance, if it can have schedules.
+    pub(super) actor: Option<Address>,
     pub(super) origin: Origin,
     /// Whether the worker is a class or a daemon.
     pub(super) has_segments: bool,
@@ -89,6 +96,9 @@ impl Recorder {
             first_us: open.time_us + 1,
             open,
             ended: Vec::new(),
+            notices: Vec::new(),
+            actor: has_segments.then(|| core.identity.address.clone()),
+            names_all: context.semantics.names_all_spans(),
             origin,
             has_segments,
             continues_origin,
@@ -406,7 +416,10 @@ impl EndedSpan {
     /// Returns whether the span belongs in a trace.
     #[must_use]
     pub fn is_visible(&self) -> bool {
-        !is_wait_for(&self.span, WaitKind::StepTimeout)
+        match &self.span.operation {
+            Operation::Request(request) => request.call.is_some() || !request.is_for_runtime(),
+            _ => !is_wait_for(&self.span, WaitKind::StepTimeout),
+        }
     }
 
     /// Derives the ending from the error, if that is a cancellation or a timeout. A cancellation is not a failure.

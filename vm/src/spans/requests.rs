@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::Recorder;
-use crate::protocol::spans::{Ending, Operation, Request, SpanContext, SpanError, SpanKey};
+use crate::protocol::reserved::STORED_RESULTS;
+use crate::protocol::spans::{Ending, Operation, Request, Span, SpanContext, SpanError, SpanKey};
 use crate::protocol::{CallId, Effect, Intent, LIMITER_PREFIX, OUTBOX_PREFIX, Target};
 use js::data::{Address, Data};
 
@@ -34,7 +35,25 @@ fn url_of(request: &Data) -> Option<String> {
     Some(url)
 }
 
+/// Returns whether a message only asks an actor when it is free for a scheduled call, and so calls no method.
+pub(crate) fn is_schedule_probe(message: &Data) -> bool {
+    let tick = message.property("schedule").and_then(Data::as_array);
+    tick.is_some_and(|tick| tick.get(1) == Some(&Data::Boolean(false)))
+}
+
 impl Request {
+    /// Returns whether this is the wait for the `limit` of a worker.
+    #[must_use]
+    pub fn is_for_limit(&self) -> bool {
+        (self.target.key.as_ref()).is_some_and(|key| key.starts_with(LIMITER_PREFIX))
+    }
+
+    /// Returns whether the receiver is a part of the runtime, and not a worker or a service.
+    #[must_use]
+    pub fn is_for_runtime(&self) -> bool {
+        self.target.name == STORED_RESULTS
+    }
+
     fn of(effect: &Effect) -> Option<Request> {
         let new = |target: &Address, call: Option<CallId>| Request {
             target: target.clone(),
@@ -168,7 +187,12 @@ impl Recorder {
             self.end(self.open.spans[at].key, Ending::TimedOut, timeout_error());
         }
         let is_one_way = request.call.is_none();
-        let key = if request.target.name == LOG {
+        let around = self.open_try_in(around).or(around);
+        let scheduled = self.scheduled_message(effect).filter(|_| is_one_way);
+        if let Some(message) = scheduled.filter(|_| around.is_none()) {
+            self.name_segment(message);
+        }
+        let key = if request.target.name == LOG || scheduled.is_some_and(is_schedule_probe) {
             None
         } else {
             self.begin(around, Operation::Request(Box::new(request)))
@@ -181,6 +205,48 @@ impl Recorder {
             self.end(key, Ending::Finished, None);
         }
         Some(context)
+    }
+
+    /// Returns the running try of a step. The runtime sends a write from its step, because it can outlive the try.
+    fn open_try_in(&self, around: Option<SpanKey>) -> Option<SpanKey> {
+        let at = self.position(around.filter(|_| self.names_all)?)?;
+        let step = self.open.spans[at].span.context.id;
+        let is_try =
+            |span: &Span| span.parent == Some(step) && matches!(span.operation, Operation::Try(_));
+        Some(
+            self.open.spans[at..]
+                .iter()
+                .rfind(|it| is_try(&it.span))?
+                .key,
+        )
+    }
+
+    /// Returns the message of an effect if an actor's schedule sends it.
+    fn scheduled_message<'e>(&self, effect: &'e Effect) -> Option<&'e Data> {
+        let Effect::Send {
+            to: Target::Address(to),
+            message,
+            ..
+        } = effect
+        else {
+            return None;
+        };
+        let is_own = self.actor.as_ref() == Some(to);
+        (self.names_all && is_own && message.property("schedule").is_some()).then_some(message)
+    }
+
+    /// Names the current segment after a scheduled method, if that is the first thing in it. A viewer names a trace after
+    /// its root.
+    fn name_segment(&mut self, message: &Data) {
+        let segment = self.parent(None).map(|parent| parent.outermost.key);
+        if let Some(at) = segment.and_then(|key| self.position(key))
+            && let Some(method) = type_of(message)
+        {
+            let open = &mut self.open.spans[at];
+            if open.is_segment && open.descendants == 0 && open.span.operation == Operation::Run {
+                open.span.operation = Operation::Schedule(method);
+            }
+        }
     }
 
     /// Returns the context for a reply, which only tells the caller that its span must end after the callee's.

@@ -133,7 +133,8 @@ impl Recorder {
         let spans = &self.open.spans;
         let is_long = |wait: &Wait| {
             let left_us = |at_ms: u64| at_ms.saturating_mul(1000).saturating_sub(self.open.time_us);
-            wait.kind != WaitKind::StepTimeout
+            // A suspension has a notice of its own.
+            !matches!(wait.kind, WaitKind::StepTimeout | WaitKind::Operator)
                 && (wait.deadline_ms).is_none_or(|at_ms| left_us(at_ms) >= LONG_WAIT_US)
         };
         let is_new = |open: &&OpenSpan| {

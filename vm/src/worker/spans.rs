@@ -77,9 +77,11 @@ impl Worker {
         };
         let open = Arc::make_mut(open);
         let is_left = |it: &mut OpenSpan| match it.span.operation {
-            Operation::Run | Operation::Rest | Operation::Request(_) | Operation::Custom(_) => {
-                false
-            }
+            Operation::Run
+            | Operation::Rest
+            | Operation::Schedule(_)
+            | Operation::Request(_)
+            | Operation::Custom(_) => false,
             _ => !it.is_segment && !tasks.table().anchors.contains(it.key),
         };
         let left = OpenSpans {

@@ -1,8 +1,9 @@
-//! Coordinates a planned change of a group's leader with the HTTP requests that the leader has open.
+//! Coordinates a planned change of a group's leader with the requests that the leader has open.
 //!
 //! While a handover is active, no request is sent. Each open one is first marked in the log as being worked on, so that
 //! the next leader does not send it again. The node then finishes it, and forwards its result.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,6 +45,26 @@ impl Handover {
         let prepared = self.wait_until(|state| state.unprepared == 0);
         let _ = tokio::time::timeout(PREPARE_TIMEOUT, prepared).await;
         active
+    }
+
+    /// Makes an active handover, or else the next one, wait for the caller.
+    pub(crate) fn ticket(&self) -> Ticket {
+        let mut begun = 0;
+        self.0.send_if_modified(|state| {
+            state.unprepared += 1;
+            begun = state.begun - u64::from(state.active > 0);
+            false
+        });
+        let handover = self.clone();
+        Ticket { handover, begun }
+    }
+
+    /// Returns a ticket for the next handover, once none is active.
+    pub(crate) async fn next_ticket(&self) -> Ticket {
+        let Ok(ticket) = self
+            .admit(|| std::future::ready(Ok::<(), Infallible>(())))
+            .await;
+        ticket
     }
 
     /// Runs `check` outside all handovers, and again if one has begun meanwhile. Its success admits a request.
@@ -104,14 +125,10 @@ impl Drop for ActiveHandover {
 mod tests {
     use super::*;
 
-    async fn admit(handover: &Handover) -> Ticket {
-        handover.admit(async || Ok::<(), ()>(())).await.unwrap()
-    }
-
     #[tokio::test(start_paused = true)]
     async fn a_handover_waits_for_open_requests_and_holds_back_new_ones() {
         let handover = Handover::default();
-        let ticket = admit(&handover).await;
+        let ticket = handover.next_ticket().await;
         let mut begun = std::pin::pin!(handover.begin());
         assert!(futures::poll!(begun.as_mut()).is_pending());
         ticket.requested().await;
@@ -119,7 +136,7 @@ mod tests {
         let std::task::Poll::Ready(active) = futures::poll!(begun) else {
             panic!("the handover still waits");
         };
-        let mut next = std::pin::pin!(admit(&handover));
+        let mut next = std::pin::pin!(handover.next_ticket());
         assert!(futures::poll!(next.as_mut()).is_pending());
         drop(active);
         assert!(futures::poll!(next).is_ready());

@@ -40,7 +40,7 @@ use crate::replication::lease_guard::LeaseGuard;
 use crate::replication::leases::Lease;
 use crate::replication::messages::ReplicaAddress;
 use crate::state_machine::host::{Host, Raft, StateMachine};
-use crate::types::{Config, EntryData, NodeId, ReplicaId};
+use crate::types::{Config, EntryData, NodeId, ReplicaId, units};
 use elections::Elections;
 use handover::Handover;
 use retention::{Retention, Share};
@@ -453,6 +453,12 @@ impl Group {
     #[must_use]
     pub fn applied(&self) -> u64 {
         *self.inner.host.watch_applied().borrow()
+    }
+
+    /// Returns the number of entries that this replica has and knows to be committed.
+    pub(crate) fn committed(&self) -> u64 {
+        let metrics = self.inner.raft.data_metrics();
+        units(metrics.borrow_watched().local_committed)
     }
 
     /// Returns the length of the local log, including uncommitted and purged entries.

@@ -1,10 +1,11 @@
 //! Batches commands into entries and proposes them to a group.
 //!
-//! Commands that arrive during an append share the next entry, in arrival order. Entries get their timestamp and random
-//! seed only here. Background work is split into "slices" with an instruction budget; each slice is throttled by
+//! Commands that arrive during an append share the next entry, as far as `queue` allows. Entries get their timestamp and
+//! random seed only here. Background work is split into "slices" with an instruction budget; each slice is throttled by
 //! `pacing` and gets its own entry.
 
 mod pacing;
+mod queue;
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
@@ -16,6 +17,8 @@ use cluster::{EntryStamp, SystemState};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Instant;
+use transport::Address;
 
 use super::Group;
 use crate::clock::ShardTime;
@@ -31,6 +34,7 @@ use crate::state_machine::memory::Memory;
 use crate::types::EntryData;
 use pacing::Meter;
 pub use pacing::Pacer;
+use queue::{Queue, Queued};
 use vm::Semantics;
 
 /// How often paused background work checks whether the state store's flushes have caught up.
@@ -49,7 +53,25 @@ struct Proposal<P: Protocol> {
     external: Option<Claim>,
     /// Whether this is a slice of background work, which gets its own entry so that its cost can be measured.
     is_slice: bool,
+    arrived_at: Instant,
     reply: oneshot::Sender<ProposalResult<P>>,
+}
+
+impl<P: Protocol> Queued for Proposal<P> {
+    fn client_target(&self) -> Option<&Address> {
+        self.commands.iter().find_map(P::client_target)
+    }
+
+    fn arrived_at(&self) -> Instant {
+        self.arrived_at
+    }
+}
+
+/// An entry that has been applied.
+struct Applied {
+    cost: Cost,
+    /// The number of its proposals, unless it was a slice or a large payload, which say nothing about other entries.
+    proposals: Option<usize>,
 }
 
 /// Accepts proposals for one group. Clones share the queue.
@@ -201,16 +223,12 @@ impl<P: Protocol> Proposer<P> {
             bytes,
             external,
             is_slice,
+            arrived_at: Instant::now(),
             reply,
         };
         match self.queue.try_send(proposal) {
             Ok(()) => {}
-            Err(mpsc::error::TrySendError::Full(_)) => {
-                return Err(ProposeError::Overloaded {
-                    group: group_name(group),
-                    retry_after_ms: self.limits.retry_after_ms,
-                });
-            }
+            Err(mpsc::error::TrySendError::Full(_)) => return Err(overloaded(group, &self.limits)),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(closed(group)),
         }
         receiver.await.map_err(|_| closed(group))?
@@ -231,6 +249,13 @@ impl<P: Protocol> Proposer<P> {
     }
 }
 
+fn overloaded(group: GroupId, limits: &ProposerLimits) -> ProposeError {
+    ProposeError::Overloaded {
+        group: group_name(group),
+        retry_after_ms: limits.retry_after_ms,
+    }
+}
+
 fn closed(group: GroupId) -> ProposeError {
     ProposeError::Unavailable {
         reason: format!("{} is being closed on this node", group_name(group)),
@@ -246,26 +271,25 @@ async fn make_entries<P: Protocol>(
     parts: ProposerParts<P::Command>,
     mut proposals: mpsc::Receiver<Proposal<P>>,
 ) {
-    let mut waiting = VecDeque::new();
+    let limits = &parts.limits;
+    let mut queue = Queue::<Proposal<P>>::new();
     let mut in_flight = FuturesUnordered::new();
     let mut turn_nanos = 0;
     loop {
-        let is_open = waiting.len() < parts.limits.entry_commands_max;
         let wanted = match in_flight.len() {
             0 => 1,
-            1 => OVERLAP_PROPOSALS_MIN,
+            1 => OVERLAP_PROPOSALS_MIN.min(queue.entry_limit()),
             _ => usize::MAX,
         };
-        if waiting.len() < wanted {
+        let mut applied: Option<Applied> = None;
+        if queue.waiting.len() < wanted {
             // A proposal wakes this task only if it could start an entry.
-            let is_listening = is_open && wanted < usize::MAX;
+            let is_listening = wanted < usize::MAX;
             tokio::select! {
                 biased;
-                Some(applied) = in_flight.next() => {
-                    turn_nanos = Option::map_or(applied, turn_nanos, |cost: Cost| cost.turn_nanos);
-                }
+                Some(result) = in_flight.next() => applied = result,
                 next = proposals.recv(), if is_listening => match next {
-                    Some(proposal) => waiting.push_back(proposal),
+                    Some(proposal) => queue.waiting.push_back(proposal),
                     None => break,
                 },
             }
@@ -274,17 +298,29 @@ async fn make_entries<P: Protocol>(
                 tokio::task::yield_now().await;
             }
         } else {
-            let batch = take_batch::<P>(&mut waiting, &parts.limits);
-            in_flight.push(append::<P>(
-                &parts,
-                batch,
-                parts.prefers_parallel(turn_nanos),
-            ));
+            queue.arrange();
+            let limit = queue.entry_limit();
+            let batch = take_batch::<P>(&mut queue.waiting, limit, limits);
+            let prefers_parallel = parts.prefers_parallel(turn_nanos);
+            in_flight.push(append::<P>(&parts, batch, prefers_parallel));
         }
-        while waiting.len() < parts.limits.entry_commands_max
+        while queue.waiting.len() < limits.queue_proposals_max
             && let Ok(more) = proposals.try_recv()
         {
-            waiting.push_back(more);
+            queue.waiting.push_back(more);
+        }
+        // A group that commits nothing is not overloaded, and its clients must get another error.
+        if let Some(Applied { cost, proposals }) = applied {
+            turn_nanos = cost.turn_nanos;
+            if let Some(count) = proposals {
+                queue.note_applied(count, Duration::from_nanos(cost.nanos));
+            }
+            for rejected in queue.shed() {
+                // Sending fails if the caller stopped waiting.
+                let _ = rejected
+                    .reply
+                    .send(Err(overloaded(parts.group.id(), limits)));
+            }
         }
     }
 }
@@ -292,6 +328,7 @@ async fn make_entries<P: Protocol>(
 /// Takes at least one proposal, and more while the entry stays within its limits.
 fn take_batch<P: Protocol>(
     waiting: &mut VecDeque<Proposal<P>>,
+    proposals_max: usize,
     limits: &ProposerLimits,
 ) -> Vec<Proposal<P>> {
     let (mut bytes, mut commands) = (0, 0);
@@ -305,7 +342,7 @@ fn take_batch<P: Protocol>(
             break;
         }
         batch.extend(waiting.pop_front());
-        if is_alone {
+        if is_alone || batch.len() >= proposals_max {
             break;
         }
     }
@@ -329,16 +366,18 @@ fn reject_if_full<P: Protocol>(log: &Log, batch: Vec<Proposal<P>>) -> Vec<Propos
     kept
 }
 
-/// Appends one entry and replies to its proposals. Returns its cost if it was applied.
+/// Appends one entry and replies to its proposals.
 async fn append<P: Protocol>(
     parts: &ProposerParts<P::Command>,
     batch: Vec<Proposal<P>>,
     prefers_parallel: bool,
-) -> Option<Cost> {
+) -> Option<Applied> {
     let batch = reject_if_full::<P>(&parts.log, batch);
     if batch.is_empty() {
         return None;
     }
+    let is_ordinary = batch.iter().all(|it| !it.is_slice && it.external.is_none());
+    let proposals = is_ordinary.then_some(batch.len());
     let mut commands = Vec::new();
     let mut replies = Vec::with_capacity(batch.len());
     let mut external = None;
@@ -361,7 +400,7 @@ async fn append<P: Protocol>(
                 // Sending fails if the caller stopped waiting. Its retry is deduplicated by sequence number.
                 let _ = reply.send(Ok((outcomes.by_ref().take(count).collect(), cost)));
             }
-            Some(cost)
+            Some(Applied { cost, proposals })
         }
         Err(error) => {
             for (_, reply) in replies {

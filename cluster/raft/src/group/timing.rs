@@ -103,7 +103,7 @@ impl Timing {
                 snapshots_at_a_time: 2,
                 snapshot_bytes_per_second: 64 << 20,
                 snapshot_bytes_max: 1 << 40,
-                spool_free_bytes_min: 128 << 20,
+                spool_free_bytes_min: 0,
                 #[cfg(debug_assertions)]
                 mutant: None,
             },

@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::heartbeat::ReportTrigger;
 use crate::leadership::transfer::{self, ClockRequirement};
 use crate::log::Log;
+use crate::ports::blocking;
 use crate::routing::Router;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -15,7 +16,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) async fn watch(log: Log, router: Arc<Router>, report: ReportTrigger) {
     let mut is_full = false;
     loop {
-        log.measure_space();
+        // A hung network file system must not occupy a thread of the async runtime.
+        let measured = log.clone();
+        let _ = blocking::run(move || measured.measure_space()).await;
         match log.shortage() {
             Some(reason) => {
                 if !is_full {

@@ -1,8 +1,10 @@
-//! Background monitors for disk space, clock skew, write failures, stored formats, unused payloads and removal from the cluster.
+//! Background monitors for progress, disk space, clock skew, write failures, stored formats, unused payloads and removal from the cluster.
 
 pub mod clock;
 pub(crate) mod disk_space;
 pub mod fatal;
 pub(crate) mod formats;
 pub(crate) mod payloads;
+pub(crate) mod progress;
 pub(crate) mod removal;
+mod stalls;

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use transport::{ClusterId, Incarnation, ShardId};
 
 use super::log_ends::{LogEnd, LogEnds};
-use super::report::{Health, Heartbeat, Removal, Report, Seeking};
+use super::report::{Health, Heartbeat, Progress, Removal, Report, Seeking};
 use crate::clock::NodeTime;
 use crate::rpc::encoding;
 use crate::types::NodeId;
@@ -41,6 +41,7 @@ struct BoardState {
     reports: BTreeMap<NodeId, Received<Report>>,
     /// The health in each node's last report. Nodes that run older releases send none.
     health: BTreeMap<NodeId, Health>,
+    progress: BTreeMap<NodeId, Progress>,
     /// The log ends that each node last sent, including this one.
     log_ends: BTreeMap<NodeId, Received<LogEnds>>,
     cluster: Option<ClusterId>,
@@ -148,6 +149,16 @@ impl HeartbeatBoard {
         if needs_report {
             self.report_requested.notify_one();
         }
+    }
+
+    pub(super) fn record_progress(&self, node: NodeId, progress: Progress) {
+        self.state.lock().progress.insert(node, progress);
+    }
+
+    /// Returns the progress that `node` last reported.
+    pub(crate) fn progress(&self, node: NodeId) -> Progress {
+        let state = self.state.lock();
+        state.progress.get(&node).cloned().unwrap_or_default()
     }
 
     /// Returns whether `report` comes from another process with this node's id. Delayed reports from before this node's

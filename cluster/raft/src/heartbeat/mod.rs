@@ -21,7 +21,9 @@ use crate::types::{QuarantineVote, QuarantineVotes};
 pub use board::{HeartbeatBoard, Leader, Process};
 pub use log_ends::{LogEnd, LogEnds};
 pub(crate) use report::agreed;
-pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, SystemReport, Weight};
+pub use report::{
+    Health, Heartbeat, Progress, Removal, Report, Seeking, ShardReport, SystemReport, Weight,
+};
 
 /// Triggers an early status report from this node. Clones share the trigger.
 #[derive(Debug, Clone, Default)]
@@ -83,7 +85,9 @@ async fn receive(
             Ok((heartbeat, health)) => {
                 // Votes first: a replica that is seen past an entry without a vote counts as having run its turns.
                 if let Heartbeat::Report(report) = &heartbeat {
-                    votes.record(report.node, decode_votes(&message.payload));
+                    let (own_votes, progress) = decode_trailer(&message.payload);
+                    votes.record(report.node, own_votes);
+                    board.record_progress(report.node, progress);
                 }
                 board.record(heartbeat, health);
             }
@@ -100,24 +104,29 @@ fn decode(payload: &[u8]) -> Result<(Heartbeat, Option<Health>), encoding::WireE
     }
 }
 
-/// Decodes the votes that follow a report's health. They are absent unless a turn has been quarantined.
-fn decode_votes(payload: &[u8]) -> Vec<QuarantineVote> {
-    let all = encoding::decode::<(Heartbeat, Health, Vec<QuarantineVote>)>(payload);
-    all.map(|(_, _, votes)| votes).unwrap_or_default()
+/// Decodes the votes and the progress that follow a report's health. Both are absent while all is well.
+fn decode_trailer(payload: &[u8]) -> (Vec<QuarantineVote>, Progress) {
+    if let Ok((_, _, votes, progress)) = encoding::decode::<(Heartbeat, Health, _, _)>(payload) {
+        return (votes, progress);
+    }
+    let older = encoding::decode::<(Heartbeat, Health, Vec<QuarantineVote>)>(payload);
+    let votes = older.map(|(_, _, votes)| votes).unwrap_or_default();
+    (votes, Progress::default())
 }
 
-/// Sends this node's report, health and quarantine votes to all nodes.
+/// Sends this node's report, health, quarantine votes and progress to all nodes.
 pub(crate) async fn report(
     endpoint: &Endpoint,
     report: Report,
     health: Health,
     votes: Vec<QuarantineVote>,
+    progress: Progress,
 ) {
     let report = Heartbeat::Report(report);
-    let payload = if votes.is_empty() {
+    let payload = if votes.is_empty() && progress == Progress::default() {
         encoding::encode(&(report, health))
     } else {
-        encoding::encode(&(report, health, votes))
+        encoding::encode(&(report, health, votes, progress))
     };
     publish(endpoint, payload).await;
 }

@@ -96,6 +96,17 @@ impl Health {
     }
 }
 
+/// A node's progress, sent last in the message of its [`Report`], unless it is the default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// The length of its longest current or recent stall.
+    pub stall_ms: u64,
+    /// Whether it leaves its work to the other nodes.
+    pub is_withdrawn: bool,
+    /// The members whose reports it does not receive. A node cannot notice by itself that its messages are lost.
+    pub unheard: Vec<NodeId>,
+}
+
 /// The facts that decide which of two clusters with the same name may stay on a bus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weight {

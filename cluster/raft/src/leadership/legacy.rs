@@ -101,6 +101,8 @@ fn result_of(report: RequestEvent) -> EffectResult {
         | RequestEvent::Unsent(_)
         | RequestEvent::Renew { .. }
         | RequestEvent::Release(_)
+        | RequestEvent::Lease(_)
+        | RequestEvent::Returned(..)
         | RequestEvent::Working { .. }
         | RequestEvent::Progress { .. } => EffectResult::Acknowledged,
     }

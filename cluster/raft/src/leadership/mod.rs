@@ -20,6 +20,7 @@ mod settings;
 mod splitting;
 mod timers;
 pub(crate) mod transfer;
+mod withholding;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ use tokio::sync::{Notify, Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use transport::span::SpanSink;
 use transport::{Incarnation, ShardId};
+use vm::Semantics;
 
 use crate::clock::ShardTime;
 use crate::errors::ProposeError;
@@ -124,6 +126,11 @@ impl DriverParts {
         })
     }
 
+    /// Returns whether all nodes have a feature.
+    fn supports(&self, feature: fn(Semantics) -> bool) -> bool {
+        feature(self.router.states.borrow().semantics)
+    }
+
     /// Proposes a command to the shard once.
     async fn try_propose(&self, command: Command) -> Result<Vec<Outcome>, ProposeError> {
         self.proposer.propose(self.shard, vec![command]).await
@@ -165,6 +172,7 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
     let mut tasks = JoinSet::new();
     let mut states = parts.router.states.clone();
     let mut phase = Phase::of(&states.borrow_and_update());
+    let (prepared, mut prepared_tickets) = mpsc::unbounded_channel();
     loop {
         let event = tokio::select! {
             biased;
@@ -176,6 +184,7 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
                 continue;
             }
             event = events.recv() => event,
+            Some(_ticket) = prepared_tickets.recv() => continue,
         };
         let Some(event) = event else { return };
         match event {
@@ -185,6 +194,7 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
                 tasks = JoinSet::new();
                 tasks.spawn(continue_queued_work(Arc::clone(&parts), Arc::clone(&more)));
                 tasks.spawn(splitting::run(Arc::clone(&parts)));
+                tasks.spawn(withholding::run(Arc::clone(&parts), prepared.clone()));
                 tasks.spawn(program_spans::export(Arc::clone(&parts)));
                 for (shard, actions) in pending {
                     program_spans::mark_takeover(&parts, &actions);

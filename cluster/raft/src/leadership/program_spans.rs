@@ -24,7 +24,7 @@ const TAKEOVER: Duration = Duration::from_millis(500);
 /// How long a former leader tries to make that report.
 const REPORT_DEADLINE: Duration = Duration::from_secs(5);
 /// The size of one export, which is far below that of the sink's queue.
-const CHUNK_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 2 << 20;
 
 /// Receives the spans of the programs that this node runs as their leader.
 pub trait ProgramSpanSink: std::fmt::Debug + Send + Sync {
@@ -43,7 +43,7 @@ pub trait ProgramSpanSink: std::fmt::Debug + Send + Sync {
     /// Queues the span that shows that a new leader has taken over a request.
     fn record_takeover(&self, request: &Dispatch, unix_nanos: u64);
 
-    /// Waits until the queued spans are exported or dropped, but at most a few seconds.
+    /// Waits until the queued spans are exported or dropped.
     fn flush_spans(&self) -> BoxFuture<'_, ()>;
 }
 

@@ -12,6 +12,8 @@ mod http;
 mod listen;
 mod pace;
 mod pauses;
+mod publication;
+mod relay;
 mod replies;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,8 +102,9 @@ impl Requests {
             None => {
                 let notifications = self.pending.subscribe(request.stamp.id);
                 let pending = Arc::clone(&self.pending);
+                let ticket = admission::ticket_of(&parts, &request);
                 self.tasks
-                    .spawn(bus::run(parts, pending, notifications, request));
+                    .spawn(bus::run(parts, pending, notifications, request, ticket));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Transfers leadership away from this node when it stops, its disk is full, or its clock is skewed.
+//! Transfers leadership away from this node when it stops or stalls, its disk is full, or its clock is skewed.
 //!
 //! The target is a responsive voter with free disk space. A correct clock is preferred, then the smallest lag.
 
@@ -27,9 +27,15 @@ pub(crate) async fn all(
 ) -> Vec<(Group, NodeId, GroupError)> {
     let locals = router.locals();
     let groups = locals.iter().map(|local| local.group.clone());
-    let mut left: Vec<_> = join_all(groups.map(|group| one(router, group, clocks))).await;
-    if let Some(system) = router.system() {
-        left.push(one(router, system.group, clocks).await);
+    let mut groups = Vec::from_iter(groups);
+    let system = router.system().map(|system| system.group);
+    // A stalled node never sees its transfers complete, so the system group cannot wait for them.
+    let is_urgent = router.condition().is_withdrawn();
+    groups.extend(system.clone().filter(|_| is_urgent));
+    let transfers = groups.into_iter().map(|group| one(router, group, clocks));
+    let mut left = join_all(transfers).await;
+    if let Some(system) = system.filter(|_| !is_urgent) {
+        left.push(one(router, system, clocks).await);
     }
     left.into_iter().flatten().collect()
 }
@@ -58,9 +64,11 @@ fn successor(router: &Router, group: &Group, clocks: ClockRequirement) -> Option
     let others = voters.into_iter().filter(|node| {
         *node != router.endpoint.local
             && router.board.silence(*node) < silent
-            && router.board.has_free_space(*node)
+            && !router.is_withdrawn(*node)
+            && (router.board.has_free_space(*node) || router.condition().is_withdrawn())
             && !(clocks == ClockRequirement::Required && wrong.contains(node))
     });
     let behind = |node: &NodeId| group.lag(*node).unwrap_or(u64::MAX);
-    others.min_by_key(|node| (wrong.contains(node), behind(node)))
+    let is_full = |node: &NodeId| !router.board.has_free_space(*node);
+    others.min_by_key(|node| (is_full(node), wrong.contains(node), behind(node)))
 }

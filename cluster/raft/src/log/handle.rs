@@ -305,6 +305,13 @@ impl Log {
         }
     }
 
+    /// Returns the number of completed flushes if a request is waiting for the next one. It never touches the disk.
+    #[must_use]
+    pub fn awaited_flush(&self) -> Option<u64> {
+        let state = self.shared.lock();
+        (state.is_writing || !state.queue.is_empty()).then_some(state.statistics.flushes)
+    }
+
     /// Makes the writer finish the queued requests and stop. Later requests fail with `Closed`.
     pub fn close(&self) {
         self.shared.lock().closing = true;

@@ -59,6 +59,8 @@ pub(super) struct State {
     pub(super) groups: BTreeMap<GroupId, Group>,
     pub(super) cache: Cache,
     pub(super) queue: VecDeque<Request>,
+    /// Whether the writer has taken a batch that is not complete yet.
+    pub(super) is_writing: bool,
     /// The groups whose commit marker is included in the next write.
     pub(super) committed_changed: BTreeSet<GroupId>,
     /// Segments that hold records, oldest first; the last one is written to.

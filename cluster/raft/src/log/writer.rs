@@ -107,7 +107,11 @@ impl LogWriter {
             return false;
         };
         self.commit(batch);
-        if self.maintains_files && self.shared.lock().needs_maintenance() {
+        let mut state = self.shared.lock();
+        state.is_writing = false;
+        let maintains = self.maintains_files && state.needs_maintenance();
+        drop(state);
+        if maintains {
             // A failure is stored in `State::shortage`, which makes later appends fail.
             let _ = self.shared.maintain(Need::Ahead);
         }
@@ -200,6 +204,7 @@ impl LogWriter {
                 batch.committed.push((group, entry.marks.committed.clone()));
             }
         }
+        state.is_writing = true;
         drop(state);
         batch.moves = self.read_moves(moves);
         Some(batch)

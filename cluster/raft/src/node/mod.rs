@@ -48,12 +48,12 @@ use crate::state_machine::activity::WorkerActivity;
 use crate::state_machine::events::{ShardEvent, Topic, TopicSubscription};
 use crate::state_machine::memory::MemoryStatistics;
 use crate::status::{ProblemSource, Redundancy, ReplicaStatus, Status};
-use crate::types::{NodeId, Problem};
+use crate::types::{Condition, Fitness, NodeId, Problem};
 pub use config::Config;
 pub use error::StartError;
 use parts::Parts;
 pub use ports::Ports;
-pub use shutdown::StoppedGroups;
+pub use shutdown::{ShutdownDelay, StoppedGroups};
 use tasks::Running;
 
 /// Counts by worker or service name.
@@ -202,7 +202,7 @@ impl Groups {
     /// Returns whether this node leads `shard`.
     #[must_use]
     pub fn leads(&self, shard: ShardId) -> bool {
-        let local = self.router().local(shard);
+        let local = self.router().usable(shard);
         local.is_some_and(|local| local.group.leads())
     }
 
@@ -210,7 +210,7 @@ impl Groups {
     /// has been granted, no lease of an earlier term is valid.
     pub fn lease(&self, shard: ShardId) -> BoxFuture<'_, Option<u64>> {
         Box::pin(async move {
-            let local = self.router().local(shard)?;
+            let local = self.router().usable(shard)?;
             local.group.lease().await
         })
     }
@@ -218,7 +218,7 @@ impl Groups {
     /// Returns whether this node has a replica of `shard` that is not being rebuilt.
     #[must_use]
     pub fn holds(&self, shard: ShardId) -> bool {
-        let local = self.router().local(shard);
+        let local = self.router().usable(shard);
         local.is_some_and(|local| local.has_state_of(shard) && !local.group.is_being_repaired())
     }
 
@@ -259,7 +259,7 @@ impl Groups {
     /// Subscribes to one topic of a local shard replica's events, unless that is catching up.
     #[must_use]
     pub fn listen(&self, shard: ShardId, topic: Topic) -> Option<TopicSubscription> {
-        let local = self.router().local(shard)?;
+        let local = self.router().usable(shard)?;
         (!self.router().is_catching_up(shard)).then(|| local.listen(topic))
     }
 
@@ -567,7 +567,7 @@ impl Groups {
     /// Returns whether this node leads the system group.
     #[must_use]
     pub fn leads_system(&self) -> bool {
-        let system = self.router().system();
+        let system = self.router().usable_system();
         system.is_some_and(|system| system.group.leads())
     }
 
@@ -639,6 +639,18 @@ impl Groups {
     #[must_use]
     pub fn is_removed(&self) -> bool {
         self.router().is_removed()
+    }
+
+    /// Returns the condition of this node.
+    #[must_use]
+    pub fn condition(&self) -> Condition {
+        self.router().condition()
+    }
+
+    /// Subscribes to the work that this node can do.
+    #[must_use]
+    pub fn fitness(&self) -> watch::Receiver<Fitness> {
+        self.router().fitness.subscribe()
     }
 
     /// Returns the error message if the disk is too full to accept new work.

@@ -1,6 +1,6 @@
 //! Constructs a node's components in dependency order. No lower module depends on this one.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use cluster::SystemState;
@@ -62,6 +62,8 @@ pub(super) fn router(
         states,
         open: Arc::new(OpenReplicas::default()),
         forwarder: Arc::default(),
+        fitness: watch::Sender::default(),
+        stall_ms: AtomicU64::new(0),
         handed_over: tokio::sync::watch::Sender::new(false),
     })
 }

@@ -91,11 +91,12 @@ async fn connect(
     local: NodeId,
 ) -> Result<Arc<Network>, StartError> {
     let mut timing = config.timing.network.clone();
-    let reserve = config.log_limits.free_bytes_reserve.saturating_mul(2);
+    // A higher threshold than the log's would refuse work while the node reports free space.
+    let reserve = config.log_limits.free_bytes_reserve;
     timing.spool_free_bytes_min = timing.spool_free_bytes_min.max(reserve);
     let spool_disk = Arc::clone(&ports.spool_disk);
     spool::sweep(&*spool_disk).map_err(IdentityError::Io)?;
-    let (disk, reserve) = (Arc::clone(&ports.payload_disk), timing.spool_free_bytes_min);
+    let disk = Arc::clone(&ports.payload_disk);
     let limits = config.payload_limits.clone();
     let payloads = blocking::run(move || PayloadStore::open(disk, reserve, limits)).await;
     let payloads = payloads.and_then(|opened| opened).map_err(|error| {

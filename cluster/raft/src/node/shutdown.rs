@@ -1,9 +1,10 @@
-//! Stops a node without losing the HTTP requests that it has open.
+//! Stops a node without losing the requests that it has open.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::Groups;
@@ -17,6 +18,11 @@ pub struct StoppedGroups {
     deadline: Instant,
     /// The reports tell where the leaders are.
     _heartbeats: Option<HeartbeatListener>,
+}
+
+/// Keeps a stopping node able to commit, until this is dropped or the grace period is over.
+pub struct ShutdownDelay {
+    _receiver: watch::Receiver<bool>,
 }
 
 impl StoppedGroups {
@@ -39,7 +45,7 @@ async fn await_requests(router: &Router, deadline: Instant) {
     }
     tracing::info!(
         requests = open.receiver_count(),
-        "waiting for open HTTP requests to finish"
+        "waiting for open requests to finish"
     );
     if tokio::time::timeout_at(deadline, open.closed())
         .await
@@ -47,7 +53,7 @@ async fn await_requests(router: &Router, deadline: Instant) {
     {
         tracing::warn!(
             requests = open.receiver_count(),
-            "the grace period is over; aborting the open HTTP requests"
+            "the grace period is over; aborting the open requests"
         );
     }
 }
@@ -62,12 +68,20 @@ fn is_independent(router: &Router, group: &Group) -> bool {
 }
 
 impl Groups {
+    /// Makes a shutdown wait for the caller's work.
+    #[must_use]
+    pub fn delay_shutdown(&self) -> ShutdownDelay {
+        ShutdownDelay {
+            _receiver: self.inner.parts.router.handed_over.subscribe(),
+        }
+    }
+
     /// Transfers leadership, stops all groups, and flushes their state.
     pub async fn shutdown(&self) {
         self.shutdown_within(Duration::ZERO).await;
     }
 
-    /// Like [`Groups::shutdown`], but gives the open HTTP requests a grace period.
+    /// Like [`Groups::shutdown`], but gives the open requests a grace period.
     pub fn shutdown_within(&self, grace: Duration) -> BoxFuture<'_, StoppedGroups> {
         Box::pin(async move {
             let (router, deadline) = (Arc::clone(&self.inner.parts.router), Instant::now() + grace);

@@ -67,6 +67,14 @@ impl Tasks {
         self.spawn(health::clock::watch(router(), clock, report.clone()));
         self.spawn(reconcile::run(Arc::clone(&parts.replicas)));
         self.spawn(health::disk_space::watch(log(), router(), report.clone()));
+        let memory = Arc::clone(&parts.opener.memory);
+        self.spawn(health::progress::watch(
+            router(),
+            log(),
+            memory,
+            report.clone(),
+        ));
+        self.spawn(health::progress::step_down(router()));
         self.spawn(health::fatal::watch(log(), router(), Arc::clone(&fatal)));
         self.spawn(rivals::watch(
             router(),

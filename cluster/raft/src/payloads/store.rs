@@ -324,7 +324,8 @@ impl PayloadStore {
             .disk
             .free_bytes()
             .map_err(PayloadError::io("measuring the free space for"))?;
-        if free >= bytes.saturating_add(self.free_bytes_min) {
+        // Like an append, a payload is accepted as long as the reserve is intact.
+        if free >= bytes.max(self.free_bytes_min) {
             Ok(())
         } else {
             Err(self.full(bytes))
@@ -334,7 +335,7 @@ impl PayloadStore {
     fn full(&self, bytes: u64) -> PayloadError {
         PayloadError::DiskFull {
             free_bytes: self.disk.free_bytes().unwrap_or(0),
-            needed_bytes: bytes.saturating_add(self.free_bytes_min),
+            needed_bytes: bytes.max(self.free_bytes_min),
         }
     }
 

@@ -160,7 +160,8 @@ fn health(overview: &Overview, state: &SystemState) -> BTreeMap<NodeId, Health> 
             )
         };
         Health::from(HealthSignals {
-            is_unreachable: silence >= silent_after,
+            // It keeps its replicas, but must not be given leadership or further ones.
+            is_unreachable: silence >= silent_after || overview.router.is_withdrawn(member.id.0),
             is_lost: silence >= gone_after,
             is_draining: member.state == MemberState::Draining,
             is_full,

@@ -81,7 +81,7 @@ pub struct ReadOptions {
 pub type BodyStream = BoxStream<'static, Result<Bytes, HttpError>>;
 
 /// Parses a `Retry-After` value (seconds or an HTTP date) into milliseconds from `now_ms`.
-pub(crate) fn retry_after_ms(text: &str, now_ms: u64) -> Option<u64> {
+pub fn retry_after_ms(text: &str, now_ms: u64) -> Option<u64> {
     let text = text.trim();
     if let Ok(seconds) = text.parse::<u64>() {
         return seconds.checked_mul(1000);

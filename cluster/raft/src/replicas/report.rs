@@ -68,7 +68,8 @@ impl Reporter {
             let endpoint = &self.overview.router.endpoint;
             // The votes are read after the report, so they cover every entry that it counts as applied.
             let (health, votes) = (self.overview.health(), self.overview.turns.votes());
-            heartbeat::report(endpoint, report, health, votes).await;
+            let progress = self.overview.router.progress();
+            heartbeat::report(endpoint, report, health, votes, progress).await;
         }
     }
 

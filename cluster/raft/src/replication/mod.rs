@@ -77,8 +77,7 @@ pub struct NetworkTiming {
     pub snapshot_bytes_per_second: u64,
     /// The maximum size of an incoming snapshot.
     pub snapshot_bytes_max: u64,
-    /// The free space that incoming snapshots must leave. It is at least twice the log's reserve, because both often
-    /// share a disk.
+    /// The free space that incoming snapshots must leave. A node raises it to the log's reserve.
     pub spool_free_bytes_min: u64,
     /// A seeded bug for the simulation.
     #[cfg(debug_assertions)]

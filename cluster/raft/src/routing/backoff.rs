@@ -68,6 +68,12 @@ impl LeaderSearch {
         left.min(Duration::from_millis(wait_ms.min(limits.request_ms)) + self.extra_time)
     }
 
+    /// Returns the timeout of an attempt at a node that is known to be slow.
+    pub(super) fn longest_wait(&self, limits: &ClusterLimits) -> Duration {
+        let left = self.end.saturating_duration_since(Instant::now());
+        left.min(Duration::from_millis(limits.request_ms) + self.extra_time)
+    }
+
     /// Returns whether this is the first attempt, and the deadline does not shorten it.
     pub(super) fn has_first_timeout(&self, limits: &ClusterLimits) -> bool {
         self.tries == 1 && Instant::now() + Duration::from_millis(limits.first_try_ms) <= self.end

@@ -10,6 +10,7 @@ use std::time::Duration;
 use cluster::{Command, Outcome};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 use transport::ShardId;
 
 use crate::errors::ProposeError;
@@ -24,6 +25,8 @@ const PROPOSALS_MAX: usize = 128;
 const SINGLES_MAX: usize = 3;
 /// How long a batch collects proposals.
 const LINGER: Duration = Duration::from_millis(1);
+/// How long a node counts as congested after the last sign of it.
+const CONGESTION_LINGER: Duration = Duration::from_secs(3);
 
 /// A leader, and the first shard of its group. Groups do not share requests, or a slow one would delay the others.
 pub(super) type Destination = (NodeId, ShardId);
@@ -44,14 +47,18 @@ struct Queue {
 
 /// The proposals on their way to other nodes.
 #[derive(Default)]
-pub(crate) struct Forwarder(Mutex<BTreeMap<Destination, Queue>>);
+pub(crate) struct Forwarder {
+    queues: Mutex<BTreeMap<Destination, Queue>>,
+    /// When each node last answered slowly, or rejected a proposal for overload.
+    congested_at: Mutex<BTreeMap<NodeId, Instant>>,
+}
 
 /// Counts a caller until it returns or is cancelled.
 struct Caller<'a>(&'a Forwarder, Destination);
 
 impl Drop for Caller<'_> {
     fn drop(&mut self) {
-        let mut queues = self.0.0.lock();
+        let mut queues = self.0.queues.lock();
         if let Some(queue) = queues.get_mut(&self.1) {
             queue.callers -= 1;
             if queue.callers == 0 {
@@ -62,8 +69,17 @@ impl Drop for Caller<'_> {
 }
 
 impl Forwarder {
-    /// Sends a proposal, and returns the response as if it had been sent alone. All callers must pass the same
-    /// `deadline`.
+    pub(super) fn note_congestion(&self, node: NodeId) {
+        self.congested_at.lock().insert(node, Instant::now());
+    }
+
+    pub(super) fn is_congested(&self, node: NodeId) -> bool {
+        let congested_at = self.congested_at.lock().get(&node).copied();
+        congested_at.is_some_and(|at| at.elapsed() < CONGESTION_LINGER)
+    }
+
+    /// Sends a proposal, and returns the response as if it had been sent alone. A batch has the `deadline` of its first
+    /// proposal.
     pub(super) async fn forward(
         self: &Arc<Self>,
         endpoint: &Arc<Endpoint>,
@@ -72,7 +88,7 @@ impl Forwarder {
         deadline: Duration,
     ) -> Result<Response, ProposeError> {
         let callers = {
-            let mut queues = self.0.lock();
+            let mut queues = self.queues.lock();
             let queue = queues.entry(to).or_default();
             queue.callers += 1;
             queue.callers
@@ -95,7 +111,7 @@ impl Forwarder {
 
     /// Adds a proposal to the next batch. Returns whether it is the first.
     fn enqueue(&self, to: Destination, queued: Queued) -> bool {
-        let mut queues = self.0.lock();
+        let mut queues = self.queues.lock();
         let waiting = &mut queues.entry(to).or_default().waiting;
         waiting.push(queued);
         waiting.len() == 1
@@ -104,7 +120,12 @@ impl Forwarder {
     async fn flush(self: Arc<Self>, endpoint: Arc<Endpoint>, to: Destination, deadline: Duration) {
         tokio::time::sleep(LINGER).await;
         let take = |queue: &mut Queue| std::mem::take(&mut queue.waiting);
-        let mut waiting = self.0.lock().get_mut(&to).map(take).unwrap_or_default();
+        let mut waiting = self
+            .queues
+            .lock()
+            .get_mut(&to)
+            .map(take)
+            .unwrap_or_default();
         waiting.retain(|queued| !queued.reply.is_closed());
         while waiting.len() > PROPOSALS_MAX {
             let batch = waiting.drain(..PROPOSALS_MAX).collect();

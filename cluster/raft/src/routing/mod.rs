@@ -6,8 +6,10 @@
 mod backoff;
 mod forwarding;
 mod removal;
+mod withdrawal;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,6 +17,7 @@ use cluster::store::{GroupId, StateReader};
 use cluster::{Command, Outcome, SystemCommand, SystemOutcome, SystemState};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use transport::{Incarnation, ShardId};
 
 use crate::errors::{ProposeError, group_name, propose_error};
@@ -26,7 +29,7 @@ use crate::rpc::{self, Endpoint, Request, Response};
 use crate::state_machine::machine::Protocol;
 use crate::state_machine::shard_protocol::ShardProtocol;
 use crate::state_machine::system::SystemProtocol;
-use crate::types::{NodeId, ReplicaId, group_of};
+use crate::types::{Fitness, NodeId, ReplicaId, group_of};
 use backoff::LeaderSearch;
 use forwarding::{Destination, Forwarder};
 pub use removal::REMOVED;
@@ -48,7 +51,11 @@ pub struct Router {
     pub(crate) open: Arc<OpenReplicas>,
     /// Batches proposals to other nodes.
     pub(crate) forwarder: Arc<Forwarder>,
-    /// Has a receiver for each HTTP request that this node is finishing for the next leader. `true` ends them.
+    /// The work that this node can do.
+    pub(crate) fitness: watch::Sender<Fitness>,
+    /// The length of this node's longest current or recent stall.
+    pub(crate) stall_ms: AtomicU64,
+    /// Has a receiver for each request that this node is finishing for the next leader. `true` ends them.
     pub(crate) handed_over: watch::Sender<bool>,
 }
 
@@ -178,10 +185,11 @@ impl Router {
         shard: ShardId,
         commands: Vec<Command>,
     ) -> Result<Vec<Outcome>, ProposeError> {
-        match self.local(shard) {
+        match self.usable(shard) {
             Some(local) if local.group.leads() => {
                 local.agreement_status.check()?;
-                local.proposer.propose(shard, commands).await
+                let proposal = local.proposer.propose(shard, commands);
+                self.while_usable(shard, proposal).await
             }
             _ => Err(self.not_leader(shard)),
         }
@@ -210,7 +218,7 @@ impl Router {
         let mut search = LeaderSearch::for_bytes(deadline, bytes);
         loop {
             let local = self.endpoint.local;
-            let target = match self.local(shard) {
+            let target = match self.usable(shard) {
                 // Fast path: on the first attempt, a local leader need not consult the heartbeats.
                 Some(here) if search.is_new() && here.group.leads() => {
                     search.target(Some(local), &[])
@@ -237,7 +245,14 @@ impl Router {
         if target == self.endpoint.local {
             return self.propose(shard, commands.to_vec()).await;
         }
-        let (wait, mut commands) = (search.wait(&self.limits), commands.to_vec());
+        let mut commands = commands.to_vec();
+        // A slow leader has not lost the proposal, and sending it again would add to its load.
+        let wait = if self.forwarder.is_congested(target) {
+            search.longest_wait(&self.limits)
+        } else {
+            search.wait(&self.limits)
+        };
+        let sent_at = Instant::now();
         let batched = self.batch_for((target, shard), &mut commands, search);
         let response = async {
             let Some(to) = batched else {
@@ -249,10 +264,19 @@ impl Router {
                 .forward(&self.endpoint, to, (shard, commands), wait)
                 .await
         };
-        match self.unless_replaced(shard, target, response).await? {
-            Response::Outcomes(outcomes) => Ok(outcomes),
-            other => Err(unexpected(target, other)),
+        let result = match self.unless_replaced(shard, target, response).await {
+            Ok(Response::Outcomes(outcomes)) => Ok(outcomes),
+            Ok(other) => Err(unexpected(target, other)),
+            Err(error) => Err(error),
+        };
+        let is_congested = match &result {
+            Ok(_) => sent_at.elapsed() > Duration::from_millis(self.limits.first_try_ms / 2),
+            Err(error) => matches!(error, ProposeError::Overloaded { .. }),
+        };
+        if is_congested {
+            self.forwarder.note_congestion(target);
         }
+        result
     }
 
     /// Returns the batch that a proposal may join: if it is small, is not paced background work, and has the timeout
@@ -291,7 +315,7 @@ impl Router {
 
     /// Waits until the local replica learns of a new leader other than `leader`, or, without a replica, one reports.
     async fn replaced(&self, shard: ShardId, leader: NodeId) {
-        if let Some(local) = self.local(shard) {
+        if let Some(local) = self.usable(shard) {
             let mut metrics = local.group.raft().server_metrics();
             let previous = metrics.borrow_and_update().current_leader;
             let previous = previous.map(ReplicaId::node);
@@ -323,7 +347,7 @@ impl Router {
         &self,
         commands: Vec<SystemCommand>,
     ) -> Result<Vec<SystemOutcome>, ProposeError> {
-        match self.system() {
+        match self.usable_system() {
             Some(system) if system.group.leads() => system.proposer.propose(commands).await,
             _ => Err(ProposeError::NotLeader {
                 group: group_name(GroupId(0)),
@@ -419,7 +443,7 @@ impl Router {
         shard: ShardId,
         linearisable: bool,
     ) -> Result<Arc<dyn StateReader>, ProposeError> {
-        let Some(local) = self.local(shard) else {
+        let Some(local) = self.usable(shard) else {
             return Err(self.not_leader(shard));
         };
         if local.agreement_status.divergence().is_some() || local.group.is_being_repaired() {

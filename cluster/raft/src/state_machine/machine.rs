@@ -109,6 +109,11 @@ pub trait Protocol: Send + Sync + 'static {
     /// lags.
     fn is_from_client(command: &Self::Command) -> bool;
 
+    /// Returns the receiver of a client's request. Only such commands are rejected under overload.
+    fn client_target(_command: &Self::Command) -> Option<&Address> {
+        None
+    }
+
     /// Returns whether the command may use the reserved disk space, because operators need it to deal with a full disk.
     fn is_maintenance(command: &Self::Command) -> bool;
 

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use cluster::command::StartOrSendRequest;
 use cluster::command::{ScheduleAction, Work};
 use cluster::{Command, Entry, EntryStamp, Outcome};
+use transport::Address;
 
 use super::machine::{Background, Cost, Protocol};
 
@@ -100,6 +101,7 @@ impl Protocol for ShardProtocol {
                 }
                 Command::Resume(resume) if let Some(runs) = &resume.migration => runs.bytes(),
                 Command::Call(call) => call.action.bytes(),
+                Command::Expire(timers) => timers.iter().map(Bytes::len).sum(),
                 _ => 0,
             }
     }
@@ -119,6 +121,7 @@ impl Protocol for ShardProtocol {
             | Command::Activate(_)
             | Command::Offer(_)
             | Command::Erase(_)
+            | Command::Expire(_)
             | Command::Prune(_)
             | Command::RemovePrograms(_)
             | Command::DiscardDeadLetter(_)
@@ -131,6 +134,7 @@ impl Protocol for ShardProtocol {
             | Command::Handshake(_)
             | Command::HandshakeAck(_)
             | Command::Split(_)
+            | Command::WithholdRequests
             | Command::Checkpoint
             | Command::Agreed(_)
             | Command::Configure(_)
@@ -144,19 +148,22 @@ impl Protocol for ShardProtocol {
         }
     }
 
+    fn client_target(command: &Command) -> Option<&Address> {
+        match command {
+            Command::Send(send)
+            | Command::SendExisting(send)
+            | Command::Ask(send)
+            | Command::AskExisting(send) => Some(&send.to),
+            Command::SendLater(later) => Some(&later.send.to),
+            Command::Start(start)
+            | Command::StartOnce(start)
+            | Command::StartOrSend(StartOrSendRequest { start, .. }) => Some(&start.to),
+            Command::Read(read) => Some(&read.source),
+            _ => None,
+        }
+    }
+
     fn is_from_client(command: &Command) -> bool {
-        matches!(
-            command,
-            Command::Send(_)
-                | Command::SendExisting(_)
-                | Command::Ask(_)
-                | Command::AskExisting(_)
-                | Command::Start(_)
-                | Command::StartOnce(_)
-                | Command::StartOrSend(_)
-                | Command::SendLater(_)
-                | Command::Read(_)
-                | Command::RetryDeadLetter(_)
-        )
+        Self::client_target(command).is_some() || matches!(command, Command::RetryDeadLetter(_))
     }
 }

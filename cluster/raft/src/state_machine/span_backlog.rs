@@ -9,8 +9,9 @@ use vm::spans::EndedSpan;
 
 use crate::types::NodeId;
 
-/// The size of a backlog beyond which its oldest spans are dropped. That is about 40,000 ordinary spans.
-const BYTES_MAX: usize = 16 << 20;
+/// The size of a backlog beyond which its oldest spans are dropped. That is about 120,000 ordinary spans, which
+/// outlasts an outage of the collector for 10 seconds at 5,000 spans per second, with a notice for each.
+const BYTES_MAX: usize = 48 << 20;
 
 /// The backlog of one replica, ordered by log entry.
 #[derive(Debug, Default)]
@@ -197,9 +198,9 @@ mod tests {
     #[test]
     fn a_full_backlog_counts_what_it_drops() {
         let backlog = SpanBacklog::default();
-        (1..=100).for_each(|unit| backlog.add(unit, None, vec![batch(1000)]));
+        (1..=200).for_each(|unit| backlog.add(unit, None, vec![batch(1000)]));
         let chunk = backlog.take(usize::MAX).unwrap();
         assert!(chunk.dropped > 0);
-        assert_eq!(chunk.dropped + 1000 * chunk.batches.len() as u64, 100_000);
+        assert_eq!(chunk.dropped + 1000 * chunk.batches.len() as u64, 200_000);
     }
 }

@@ -24,6 +24,8 @@ impl Overview {
         let mut damaged = self.repairs.damaged(&groups);
         let shortage = self.log.shortage();
         let mut problems = Vec::from_iter(shortage.map(|text| Problem::error("disk", text)));
+        let stall = self.router.condition().problem();
+        problems.extend(stall.map(|text| Problem::error("stall", text)));
         problems.extend(groups.iter().filter_map(|id| self.repairs.problem(*id)));
         let shards = self.router.locals().into_iter();
         let shards = shards.map(|local| local.group.clone());

@@ -3,6 +3,7 @@
 //! The formats on disk and on the wire do not depend on openraft's types; see `log::encoding` and `rpc::encoding`.
 
 mod divergence;
+mod fitness;
 mod hold;
 mod payload;
 mod problem;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use transport::ShardId;
 
 pub use divergence::{DIVERGED, Divergence};
+pub use fitness::{Condition, Fitness, Impairment, NODE_STALLED};
 pub use hold::{HoldRequest, HoldStep};
 pub use payload::Reference;
 pub use problem::Problem;

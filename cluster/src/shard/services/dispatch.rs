@@ -13,6 +13,7 @@ mod claims;
 mod deliveries;
 mod dispatchers;
 mod gates;
+mod handovers;
 mod host_reports;
 mod hosts;
 mod invariants;

@@ -20,7 +20,7 @@ pub(crate) enum TimerKind {
     /// A retry or expiry of service requests.
     Service = 3,
     /// The end of an ended run's retention.
-    Retire = 4,
+    Retire = keys::RETIRE_TIMER,
     /// An instance's idle timeout.
     Idle = 5,
     /// The next time of a schedule.
@@ -36,7 +36,7 @@ pub(crate) enum TimerKind {
     /// The end of the time for which a message waits for the start of a workflow.
     Early = 11,
     /// The expiry of a step's stored result. The slot and the number together identify it.
-    StepResult = 12,
+    StepResult = keys::STEP_RESULT_TIMER,
     /// The time at which the rate of a service or host allows the next request.
     Gate = 13,
     /// A wake-up for queued jobs that are blocked until some time, such as by a quota of turns per second.
@@ -114,6 +114,24 @@ impl Timers {
         }
         self.refresh(store)?;
         Ok(due)
+    }
+
+    /// Removes and returns the timer with this key, if it exists, is due and ends a retention.
+    pub(crate) fn take_expired(
+        &self,
+        store: &mut dyn StateStore,
+        now_ms: u64,
+        key: &[u8],
+    ) -> Result<Option<DueTimer>, ShardError> {
+        let stored = keys::is_retention_timer(key).then(|| store.get(key));
+        let Some(bytes) = stored.transpose()?.flatten() else {
+            return Ok(None);
+        };
+        let timer = read(key, decode(key, &bytes)?).filter(|timer| timer.due_ms <= now_ms);
+        if timer.is_some() {
+            store.delete(key);
+        }
+        Ok(timer)
     }
 
     /// Reads the earliest due time from the store, and flags it to be reported to the leader.

@@ -10,10 +10,9 @@ use bytes::Bytes;
 
 use super::base::Base;
 use super::engine::Engine;
-use super::table::ingest;
+use super::references::{Relocation, relocate};
 use super::unused::Gap;
 use super::values::{Directory, Reference};
-use super::writer::{is_behind, prune_table_lists};
 use crate::limits::{SMALL_FILE_DIVISOR, SMALL_FILES_MIN, SPARE_BYTES};
 
 /// The number of values from which a file's live share is estimated.
@@ -159,7 +158,7 @@ impl<'a> Collector<'a> {
         }
         let mut reader = values.reader();
         for (key, reference) in live {
-            let value = reader.read(&reference)?;
+            let value = reader.read(&key, &reference)?;
             self.moving_bytes += value.len();
             self.moving.insert(key, (reference, value));
         }
@@ -182,23 +181,9 @@ impl<'a> Collector<'a> {
             .iter()
             .map(|(key, (_, value))| (key.clone(), value.clone()));
         let (file, references) = base.values.create(&Vec::from_iter(pairs))?;
-        while is_behind(engine, base) {
-            std::thread::sleep(engine.settings.retry_interval);
-        }
-        let writing = base.values.writing.lock();
-        let mut rows = Vec::new();
-        for ((key, (old, _)), new) in moving.iter().zip(references) {
-            if self.reference(old.file, key)?.is_some() {
-                rows.push((key, new.encode()));
-            }
-        }
-        if !rows.is_empty() {
-            ingest(engine, base, |table| {
-                (rows.iter()).try_for_each(|(key, row)| table(key, Some(row)))
-            })?;
-        }
-        drop(writing);
-        prune_table_lists(engine, base);
+        let changes = moving.into_iter().zip(references);
+        let changes = changes.map(|((key, (old, _)), new)| Relocation { key, old, new });
+        relocate(engine, base, changes.collect())?;
         base.values.register(vec![file]);
         self.sources.drain(..).for_each(|id| base.values.retire(id));
         Ok(())

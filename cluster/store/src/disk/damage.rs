@@ -86,7 +86,7 @@ pub(super) fn describe(error: &fjall::Error) -> String {
 }
 
 /// Returns whether `error` means corrupt files. An unknown format version does not: a newer release may use it.
-fn is_damage(error: &fjall::Error) -> bool {
+pub(super) fn is_damage(error: &fjall::Error) -> bool {
     use fjall::Error;
     match error {
         Error::Io(error) | Error::Storage(LsmError::Io(error)) => is_io_damage(error),

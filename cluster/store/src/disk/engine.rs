@@ -259,7 +259,11 @@ impl Engine {
         })?;
         let values = match self.value_files.lock().entry(keyspace.id()) {
             Entry::Occupied(known) => Arc::clone(known.get()),
-            Entry::Vacant(new) => Arc::clone(new.insert(ValueFiles::open(keyspace.path())?.into())),
+            Entry::Vacant(new) => {
+                // Each table takes a sequence number, and each startup skips more than a table can have files.
+                let unused_id = self.database.supervisor.seqno.get();
+                Arc::clone(new.insert(ValueFiles::open(keyspace.path(), unused_id)?.into()))
+            }
         };
         Ok(Base { keyspace, values })
     }

@@ -28,7 +28,8 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
         let (moves, mut values) = (group.moves(), base.values.reader());
         // The key has no unflushed change, so a concurrent flush can only store a newer value. The lock is not needed.
         drop(overlay);
-        let value = value(base.get(key::stored(key)), &mut values)
+        let stored = key::stored(key);
+        let value = value(&stored, base.get(&stored), &mut values)
             .map_err(|error| group.damaged.read_error(group.id, "read a key", &error))?;
         // If the group gave up this range meanwhile, the key may have been reclaimed or written by another group.
         if group.moves() == moves {
@@ -39,10 +40,11 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
 
 /// Returns the value of a row that was looked up after `values` was created.
 pub(super) fn value(
+    stored_key: &[u8],
     row: fjall::Result<Option<UserValue>>,
     values: &mut ValueReader,
 ) -> fjall::Result<Option<Bytes>> {
-    Ok(row?.map(|row| values.value(&row)).transpose()?)
+    Ok(row?.map(|row| values.value(stored_key, &row)).transpose()?)
 }
 
 /// Scans the committed state with the uncommitted changes in `unit` applied on top.
@@ -97,7 +99,7 @@ pub(super) fn pairs(
 
 fn pair(entry: Guard, values: &mut ValueReader) -> fjall::Result<Pair> {
     let (key, value) = entry.into_inner()?;
+    let value = values.value(&key, &value)?;
     // Copy, because a slice would keep its whole block in memory.
-    let key = Bytes::copy_from_slice(key::original(&key));
-    Ok((key, values.value(&value)?))
+    Ok((Bytes::copy_from_slice(key::original(&key)), value))
 }

@@ -12,9 +12,10 @@ use fjall::AbstractTree;
 use super::base::Base;
 use super::catalog;
 use super::collect::{Collector, Effort};
-use super::damage::describe;
+use super::damage::{describe, is_damage};
 use super::engine::Engine;
 use super::record::Record;
+use super::scrub::scrub_soon;
 use super::unused::Gap;
 use super::writer::prune_table_lists;
 use crate::limits::{RECLAIM_REWRITE_FACTOR, SEARCH_PAUSE_FACTOR, SPARE_BYTES};
@@ -104,6 +105,9 @@ fn visit(
         Ok(())
     };
     if let Err(error) = reclaim() {
+        if is_damage(&error) {
+            scrub_soon(engine);
+        }
         let (keyspace, error) = (&**base.name(), describe(&error));
         tracing::warn!(%keyspace, %error, "cannot free the disk space of deleted data");
     }

@@ -8,8 +8,10 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use super::checksums::{CHUNK_BYTES, find_damage};
+use super::damage::{describe, is_damage};
 use super::engine::Engine;
 use super::group::Group;
+use super::references::ReferenceCheck;
 use crate::limits::SCRUB_BYTES_PER_SECOND;
 
 /// The pause after reading each chunk, which limits the read rate to `SCRUB_BYTES_PER_SECOND`.
@@ -34,14 +36,30 @@ pub(super) fn run(engine: &Engine, stop: &Receiver<()>) {
     }
 }
 
+/// Makes all groups due, because another thread has met a damaged file.
+pub(super) fn scrub_soon(engine: &Engine) {
+    for group in engine.groups.lock().values() {
+        *group.scrubbed.lock() = None;
+    }
+}
+
 /// Verifies the keyspace of a group. The result applies to all groups that share the keyspace, because a compaction of
 /// one group's tables also reads those of the others.
-fn scrub(engine: &Engine, group: &Group, pace: impl FnMut() -> ControlFlow<()>) {
+fn scrub(engine: &Engine, group: &Group, mut pace: impl FnMut() -> ControlFlow<()>) {
     let keyspace_of = |group: &Group| group.read().ok()?.base.clone();
     let Some(keyspace) = keyspace_of(group) else {
         return;
     };
-    let damage = find_damage(&keyspace, pace);
+    let damage = match ReferenceCheck::new(engine, &keyspace).run(&mut pace) {
+        Ok(()) => find_damage(&keyspace, pace),
+        Err(error) if is_damage(&error) => {
+            Some(format!("cannot read a stored value: {}", describe(&error)))
+        }
+        Err(error) => {
+            tracing::warn!(group = %group.id, error = describe(&error), "cannot verify the state files");
+            find_damage(&keyspace, pace)
+        }
+    };
     let groups: Vec<Arc<Group>> = engine.groups.lock().values().cloned().collect();
     // This leaves out a group whose keyspace a snapshot replaced during the check.
     let is_sharing =

@@ -77,8 +77,9 @@ impl StateRead for DiskView {
         else {
             return Ok(None);
         };
-        let row = snapshot.get(&**base, key::stored(key));
-        value(row, &mut values.clone()).map_err(|error| {
+        let stored = key::stored(key);
+        let row = snapshot.get(&**base, &stored);
+        value(&stored, row, &mut values.clone()).map_err(|error| {
             self.damaged
                 .read_error(self.group, "read a key of a view", &error)
         })

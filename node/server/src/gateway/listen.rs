@@ -83,6 +83,10 @@ impl Listener {
         self.events = events;
     }
 
+    pub(crate) fn shard(&self) -> ShardId {
+        self.shard
+    }
+
     pub(super) fn is_of(&self, shard: ShardId, topic: &Topic) -> bool {
         self.shard == shard && self.topic == *topic
     }

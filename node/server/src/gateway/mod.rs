@@ -9,6 +9,7 @@ mod bus;
 mod callbacks;
 mod deadlocks;
 mod error;
+mod fitness;
 mod history;
 mod idempotency;
 mod lineage;

@@ -28,8 +28,6 @@ use crate::gateway::GatewayError;
 const CONCURRENCY_MAX: usize = 65_536;
 /// The number and size of uncommitted reports at which the node stops reading from the host.
 const BACKLOG_MAX: (usize, usize) = (1_024, 16 << 20);
-/// How long a host has to reconnect before the requests of a closed connection are retried.
-const RECLAIM_MS: u64 = 2_000;
 /// How often queued requests are checked for being overdue.
 const QUEUE_CHECK: Duration = Duration::from_millis(50);
 /// The delay before a report is proposed again.
@@ -203,13 +201,14 @@ impl Connection {
         Some(std::mem::take(&mut self.output)).filter(|output| !output.is_empty())
     }
 
-    /// Returns the queued requests, and commits the remaining reports. With `reclaim`, the running requests become due
-    /// soon unless the host reconnects.
-    pub(crate) async fn close(mut self, reclaim: bool) {
+    /// Returns the queued requests, and commits the remaining reports. The running requests become due after `reclaim`,
+    /// unless the host reconnects.
+    pub(crate) async fn close(mut self, reclaim: Option<Duration>) {
         self.intake.leave().await;
         for (request, running) in std::mem::take(&mut self.running) {
-            if reclaim && !running.is_cancelled {
-                let event = HostEvent::Request(RequestEvent::Working { for_ms: RECLAIM_MS });
+            if let Some(wait) = reclaim.filter(|_| !running.is_cancelled) {
+                let for_ms = wait.as_millis() as u64;
+                let event = HostEvent::Request(RequestEvent::Working { for_ms });
                 self.submit(request, None, event, None, None);
             }
         }

@@ -18,6 +18,7 @@ mod routes;
 mod server;
 mod services;
 mod sse;
+mod steering;
 mod tls;
 pub mod views;
 

@@ -14,7 +14,7 @@ use api::{
 };
 use axum::extract::Request;
 use axum::http::header;
-use axum::middleware::{Next, from_fn};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use axum::{Extension, Router};
@@ -31,6 +31,7 @@ use super::openapi::describe::{
 };
 use super::openapi::{self, Operation};
 use super::services::{calls, webhooks};
+use super::steering::{Steering, steer};
 use super::{Context, authorization, cluster, console, history, instances, problems, services};
 use crate::access::Permission;
 
@@ -391,16 +392,14 @@ fn node_routes() -> Vec<Route> {
 pub(super) fn router(context: Context) -> Router {
     let access = context.access.clone();
     let is_held = context.is_held.clone();
+    let steering = from_fn_with_state(Steering::new(&context), steer);
     let pages = context.console.then(console::router);
     // Nested routers would rewrite the URI of every request.
+    let other_namespaces = mount(&context, ("/v1/ns/{namespace}", "/v1"), namespace_routes());
+    let namespaces = mount(&context, ("/v1", "/v1"), namespace_routes()).merge(other_namespaces);
     let routes = mount(&context, ("", ""), cluster_routes())
         .merge(pages.unwrap_or_default())
-        .merge(mount(&context, ("/v1", "/v1"), namespace_routes()))
-        .merge(mount(
-            &context,
-            ("/v1/ns/{namespace}", "/v1"),
-            namespace_routes(),
-        ))
+        .merge(namespaces.route_layer(steering))
         .fallback(problems::not_found)
         .method_not_allowed_fallback(problems::method_not_allowed)
         .with_state(context)

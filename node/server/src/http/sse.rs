@@ -1,7 +1,8 @@
 //! Streams numbered items as server-sent events: first the stored ones, then new ones as they appear.
 //!
 //! Each item is sent exactly once and in order. Failed reads are retried, since the leader may be changing. A stream
-//! ends when the client disconnects or falls behind retention, when the node shuts down or, on request, when a run has
+//! ends when the client disconnects or falls behind retention, when the node shuts down or can no longer serve
+//! its shard or, on request, when a run has
 //! ended.
 //!
 //! Events are charged to the [`budget`]. A stream that has to wait for it holds no events meanwhile, and reads them again.
@@ -23,6 +24,7 @@ use tokio::time::Instant;
 use transport::{Address, Incarnation, RunId, ShardId};
 
 use super::Context;
+use super::steering::unfit_error;
 use crate::gateway::{GatewayError, Listener, Wakeup};
 use budget::{BUDGET, Charge};
 
@@ -100,12 +102,21 @@ pub(super) fn respond<S: Source + Sync>(
     from: u64,
     ends: Ends,
 ) -> Response {
-    let end_listener = match (&ends, context.gateway()) {
-        (Ends::Announce(address) | Ends::Close(address, _), Ok(gateway)) => {
+    let gateway = match context.gateway() {
+        Ok(gateway) => gateway,
+        Err(error) => return error.into_response(),
+    };
+    let condition = gateway.groups().condition();
+    if condition.is_withdrawn() {
+        return unfit_error(condition, false).into_response();
+    }
+    let unfit = gateway.unfit_for(listener.shard());
+    let end_listener = match &ends {
+        Ends::Announce(address) | Ends::Close(address, _) => {
             let shard = gateway.shard_of(address).ok();
             shard.map(|shard| gateway.listen(shard, Topic::Ends(address.clone())))
         }
-        _ => None,
+        Ends::Ignore => None,
     };
     let state = Live {
         context,
@@ -121,7 +132,8 @@ pub(super) fn respond<S: Source + Sync>(
         announced: None,
         is_closed: false,
     };
-    let events = futures::stream::unfold(Box::pin(stream(state)), |mut events| async move {
+    let events = Box::pin(stream(state).take_until(unfit));
+    let events = futures::stream::unfold(events, |mut events| async move {
         let next = tokio::time::timeout(KEEP_ALIVE, events.next()).await;
         let text = next.unwrap_or(Some(Bytes::from_static(b":\n\n")))?;
         Some((Ok::<_, Infallible>(text), events))

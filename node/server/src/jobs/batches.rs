@@ -5,7 +5,7 @@
 
 mod actions;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::{BatchAction, BatchFailure, BatchView, InstanceFilter, StartBatch};
@@ -50,11 +50,13 @@ impl Jobs {
         start: StartBatch,
         client: Option<&str>,
     ) -> Result<BatchView, GatewayError> {
-        if start.action == BatchAction::Dismiss
-            && !self.gateway.supports(Semantics::reports_failures)
-            || start.action == BatchAction::Retry
-                && !self.gateway.supports(Semantics::shares_services)
-        {
+        let feature: Option<fn(Semantics) -> bool> = match start.action {
+            BatchAction::Dismiss => Some(Semantics::reports_failures),
+            BatchAction::Retry => Some(Semantics::shares_services),
+            BatchAction::Erase => Some(Semantics::erases_in_batches),
+            _ => None,
+        };
+        if feature.is_some_and(|feature| !self.gateway.supports(feature)) {
             return Err(self.gateway.upgrade_in_progress());
         }
         let decision = self.decision_of(&start)?;
@@ -182,7 +184,19 @@ impl Jobs {
                 .await?;
         }
         self.act_on_rest(job, request, &instances, checkpoints)
-            .await
+            .await?;
+        if request.action == BatchAction::Erase {
+            let progress = &checkpoints.progress;
+            let visited = instances.iter().take(progress.done as usize);
+            let mut erased: BTreeSet<&str> = visited.map(Selected::instance).collect();
+            for failure in &progress.failures {
+                erased.remove(failure.instance.as_str());
+            }
+            // Doing this for each instance would take a commit of the system group each time.
+            self.erase_all(&job.definition.namespace, &erased, Some(job))
+                .await?;
+        }
+        Ok(())
     }
 
     /// Acts on the runs that wait for a `limit`. They would otherwise start in the slots that the batch frees.

@@ -3,9 +3,11 @@
 //! A job that still runs may have read the instance before it was erased. Its record therefore gets the instance's
 //! address and a new revision, so that its next checkpoint fails and is repeated without the data.
 
+use std::collections::BTreeSet;
+
 use cluster::codes;
 use cluster::system::{Job, JobRedaction, JobStatus, SystemCommand};
-use transport::Address;
+use transport::{Address, Namespace};
 use vm::Semantics;
 
 use super::checkpoint::{ERASED, Progress, encode};
@@ -27,10 +29,23 @@ impl Jobs {
         if !self.gateway.supports(Semantics::runs_jobs) {
             return Ok(false);
         }
+        let instance = plain(target);
+        let instances = BTreeSet::from([instance.as_str()]);
+        self.erase_all(target.namespace(), &instances, None).await
+    }
+
+    /// Like [`Jobs::erase`], for many instances. `eraser` is the batch that has erased them, which has read none of their data.
+    pub(super) async fn erase_all(
+        &self,
+        namespace: &Namespace,
+        instances: &BTreeSet<&str>,
+        eraser: Option<&Job>,
+    ) -> Result<bool, GatewayError> {
         self.catch_up().await?;
-        let (instance, mut found) = (plain(target), false);
-        for job in self.list(target.namespace()) {
-            found |= self.erase_from(job, &instance).await?;
+        let mut found = false;
+        for job in self.list(namespace) {
+            let is_eraser = eraser.is_some_and(|it| it.definition.id == job.definition.id);
+            found |= self.erase_from(job, instances, is_eraser).await?;
         }
         Ok(found)
     }
@@ -41,18 +56,25 @@ impl Jobs {
         self.propose(SystemCommand::CancelJob(unused)).await
     }
 
-    async fn erase_from(&self, mut job: Job, instance: &str) -> Result<bool, GatewayError> {
+    async fn erase_from(
+        &self,
+        mut job: Job,
+        instances: &BTreeSet<&str>,
+        is_eraser: bool,
+    ) -> Result<bool, GatewayError> {
         let is_supported = self.gateway.supports(Semantics::redacts_jobs);
         for _ in 0..ATTEMPTS_MAX {
-            let (mut progress, request) = (Progress::of(&job), redact_request(&job, instance));
+            let (mut progress, request) = (Progress::of(&job), redact_request(&job, instances));
             let before = encode(&progress);
-            progress.redact(instance);
+            instances.iter().for_each(|it| progress.redact(it));
             let found = request.is_some() || encode(&progress) != before;
-            let is_active = may_report(&job, self.gateway.system().time_ms);
+            let is_active = !is_eraser && may_report(&job, self.gateway.system().time_ms);
             match (found, is_supported) {
                 (true, false) => return Err(self.gateway.upgrade_in_progress()),
                 (false, _) if !(is_active && is_supported) => return Ok(false),
-                _ if is_active => progress.erased.push(instance.to_owned()),
+                _ if is_active => progress
+                    .erased
+                    .extend(instances.iter().map(|it| (*it).to_owned())),
                 _ => {}
             }
             let command = SystemCommand::RedactJob(JobRedaction {
@@ -91,8 +113,8 @@ fn may_report(job: &Job, now_ms: u64) -> bool {
     }
 }
 
-/// If a batch has selected the instance by its labels, returns the request without their values.
-fn redact_request(job: &Job, instance: &str) -> Option<bytes::Bytes> {
+/// If a batch has selected one of the instances by its labels, returns the request without their values.
+fn redact_request(job: &Job, instances: &BTreeSet<&str>) -> Option<bytes::Bytes> {
     let Request::Batch(mut batch) = Request::of(job)? else {
         return None;
     };
@@ -101,7 +123,11 @@ fn redact_request(job: &Job, instance: &str) -> Option<bytes::Bytes> {
     let pairs: Vec<String> = names.map(|name| format!("{name}={ERASED}")).collect();
     let redacted = pairs.join("&");
     let selected = selection::decode(job.definition.selection.as_ref()?).ok()?;
-    if *labels == redacted || !selected.iter().any(|one| one.instance() == instance) {
+    if *labels == redacted
+        || !selected
+            .iter()
+            .any(|one| instances.contains(one.instance()))
+    {
         return None;
     }
     *labels = redacted;

@@ -10,16 +10,16 @@ use cluster_raft::leadership::ConsoleSink;
 use opentelemetry::InstrumentationScope;
 use opentelemetry::logs::{LogRecord, Logger, LoggerProvider, Severity};
 use opentelemetry::trace::{SpanId, TraceId};
-use opentelemetry_otlp::LogExporter as OtlpExporter;
+use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
+use opentelemetry_proto::transform::logs::tonic::group_logs_by_resource_and_scope;
 use opentelemetry_sdk::Resource;
-use opentelemetry_sdk::error::OTelSdkResult;
-use opentelemetry_sdk::logs::{LogBatch, LogExporter, SdkLogRecord, SdkLogger, SdkLoggerProvider};
+use opentelemetry_sdk::logs::{LogBatch, SdkLogRecord, SdkLogger, SdkLoggerProvider};
 use serde::{Deserialize, Serialize};
 use transport::{Address, HopKind};
 
 use super::endpoint::{Endpoint, Signal, variable};
-use super::exporter::otlp_exporter;
-use super::queue::{Exporter, Queue, SinkCounts};
+use super::otlp::Client;
+use super::queue::{Encoder, Queue, SinkCounts};
 use super::redaction::redact;
 use super::resources::{Service, resource_of, service_of};
 
@@ -67,9 +67,9 @@ impl ConsoleExport {
         self.queue.as_ref().map(|queue| Arc::clone(&queue.counts))
     }
 
-    pub(crate) async fn flush(&self) {
+    pub(crate) async fn close(&self) {
         if let Some(queue) = &self.queue {
-            queue.flush().await;
+            queue.close().await;
         }
     }
 }
@@ -106,12 +106,10 @@ impl ConsoleSink for ConsoleExport {
 fn connect(otlp: Option<&str>) -> anyhow::Result<Queue<Line>> {
     let endpoint = Endpoint::resolve(Signal::Logs, otlp, &variable)?
         .context("no endpoint is configured; set --otlp or OTEL_EXPORTER_OTLP_LOGS_ENDPOINT")?;
-    let exporter = LineExporter {
-        otlp: otlp_exporter!(OtlpExporter, &endpoint)?,
+    let encoder = LineEncoder {
         logger: SdkLoggerProvider::builder().build().logger("troupe"),
-        node: Resource::builder_empty().build(),
     };
-    Ok(Queue::start(exporter, endpoint.timeout))
+    Ok(Queue::start(encoder, Client::new(endpoint)?))
 }
 
 #[derive(Debug)]
@@ -125,14 +123,12 @@ struct Line {
     text: String,
 }
 
-struct LineExporter {
-    otlp: OtlpExporter,
+struct LineEncoder {
     /// The only way to create a record.
     logger: SdkLogger,
-    node: Resource,
 }
 
-impl LineExporter {
+impl LineEncoder {
     fn log_record(&self, line: Line) -> SdkLogRecord {
         let mut record = self.logger.create_log_record();
         record.set_timestamp(SystemTime::UNIX_EPOCH + Duration::from_millis(line.time_ms));
@@ -149,28 +145,29 @@ impl LineExporter {
     }
 }
 
-impl Exporter for LineExporter {
+impl Encoder for LineEncoder {
     type Record = Line;
+    type Request = ExportLogsServiceRequest;
     const SIGNAL: &'static str = "logs";
 
-    fn set_resource(&mut self, resource: &Resource) {
-        self.node = resource.clone();
-    }
-
-    async fn export(&mut self, batch: Vec<Line>) -> OTelSdkResult {
+    fn encode(&self, node: &Resource, batch: Vec<Line>) -> Self::Request {
         let scope = InstrumentationScope::builder("troupe").build();
         let mut services = BTreeMap::<Service, Vec<SdkLogRecord>>::new();
         for line in batch {
-            let service = service_of(&self.node, &line.instance, line.instance.name());
+            let service = service_of(node, &line.instance, line.instance.name());
             let records = services.entry(service).or_default();
             records.push(self.log_record(line));
         }
+        let mut resource_logs = Vec::new();
         for (service, records) in services {
-            let resource = resource_of(&self.node, service, None);
-            self.otlp.set_resource(&resource);
+            let resource = resource_of(node, service, None);
             let scoped: Vec<_> = records.iter().map(|record| (record, &scope)).collect();
-            self.otlp.export(LogBatch::new(&scoped)).await?;
+            let batch = LogBatch::new(&scoped);
+            resource_logs.extend(group_logs_by_resource_and_scope(
+                &batch,
+                &(&resource).into(),
+            ));
         }
-        Ok(())
+        ExportLogsServiceRequest { resource_logs }
     }
 }

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use percent_encoding::percent_decode_str;
 use url::Url;
 
 const GRPC_PORT: u16 = 4317;
@@ -41,6 +43,8 @@ pub(super) struct Endpoint {
     /// Whether the protocol is HTTP instead of gRPC.
     pub(super) is_http: bool,
     pub(super) timeout: Duration,
+    pub(super) headers: HeaderMap,
+    pub(super) is_compressed: bool,
 }
 
 /// Reads an environment variable. OpenTelemetry treats an empty one as unset.
@@ -99,12 +103,31 @@ impl Endpoint {
         let timeout = timeout_ms
             .filter(|ms| *ms > 0)
             .map_or(DEFAULT_TIMEOUT, Duration::from_millis);
+        let is_compressed = match option("COMPRESSION").as_deref() {
+            None | Some("none") => false,
+            Some("gzip") => true,
+            Some(other) => bail!("unknown OTLP compression `{other}`; expected gzip or none"),
+        };
         Ok(Some(Endpoint {
             url,
             is_http,
             timeout,
+            headers: parse_headers(&option("HEADERS").unwrap_or_default()),
+            is_compressed,
         }))
     }
+}
+
+/// Parses `name=value` pairs, whose values are percent-encoded. Like OpenTelemetry's SDKs, it skips invalid ones.
+fn parse_headers(list: &str) -> HeaderMap {
+    let header = |pair: &str| {
+        let (name, value) = pair.split_once('=')?;
+        let value = Vec::from_iter(percent_decode_str(value.trim()));
+        let mut value = HeaderValue::from_bytes(&value).ok()?;
+        value.set_sensitive(true);
+        Some((name.trim().parse::<HeaderName>().ok()?, value)).filter(|it| !it.1.is_empty())
+    };
+    list.split(',').filter_map(header).collect()
 }
 
 fn parse(address: &str, default_port: u16) -> anyhow::Result<Url> {

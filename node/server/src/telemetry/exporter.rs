@@ -2,59 +2,34 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use cluster::SystemState;
 use cluster_raft::state_machine::span_backlog::Leader;
 use opentelemetry::trace::{SpanKind, TraceContextExt, TraceId};
 use opentelemetry::{Context, InstrumentationScope};
-use opentelemetry_otlp::SpanExporter as OtlpExporter;
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_scope;
 use opentelemetry_sdk::Resource;
-use opentelemetry_sdk::error::OTelSdkResult;
-use opentelemetry_sdk::trace::{Config, SamplingDecision, ShouldSample, SpanData, SpanExporter};
+use opentelemetry_sdk::trace::{Config, SamplingDecision, ShouldSample, SpanData};
 use transport::{Address, Attribute, Span, SpanSink, Stamp};
 
 use super::endpoint::{Endpoint, Signal, variable};
-use super::queue::{Exporter, Queue, SinkCounts};
+use super::open_requests::OpenRequests;
+use super::otlp::Client;
+use super::queue::{Encoder, Queue, SinkCounts};
 use super::redaction::redact_span;
 use super::resources::{Service, resource_of, service_of};
 use super::selection::SpanSelection;
 use super::spans::{QueuedSpan, span_context, span_data};
 use super::{operations, program_spans};
 
-/// Builds an OTLP client of the given type for an endpoint. The SDK reads the `OTEL_*` variables for headers and
-/// compression. This is a macro because the builders for spans and logs share no trait.
-macro_rules! otlp_exporter {
-    ($exporter:ty, $endpoint:expr) => {{
-        use opentelemetry_otlp::tonic_types::transport::ClientTlsConfig;
-        use opentelemetry_otlp::{Protocol, WithExportConfig, WithHttpConfig, WithTonicConfig};
-        let endpoint: &Endpoint = $endpoint;
-        if endpoint.is_http {
-            let client = super::http_client::BlockingClient::new(endpoint.timeout);
-            <$exporter>::builder()
-                .with_http()
-                .with_protocol(Protocol::HttpBinary)
-                .with_http_client(client)
-                .with_endpoint(endpoint.url.as_str())
-                .build()
-        } else {
-            let mut builder = <$exporter>::builder()
-                .with_tonic()
-                .with_protocol(Protocol::Grpc)
-                .with_timeout(endpoint.timeout);
-            if endpoint.url.scheme() == "https" {
-                builder = builder.with_tls_config(ClientTlsConfig::new().with_native_roots());
-            }
-            builder.with_endpoint(endpoint.url.as_str()).build()
-        }
-    }};
-}
-pub(super) use otlp_exporter;
-
 /// A span sink that exports over OTLP.
 #[derive(Debug)]
 pub struct OtlpSink {
     pub(super) queue: Arc<Queue<QueuedSpan>>,
+    pub(super) open_requests: Arc<OpenRequests>,
     /// Without the setting, this is known only once the node has joined its cluster.
     selection: OnceLock<SpanSelection>,
     sampler: Box<dyn ShouldSample>,
@@ -70,7 +45,7 @@ impl OtlpSink {
         setting: Option<&str>,
         selection: Option<SpanSelection>,
     ) -> anyhow::Result<Option<OtlpSink>> {
-        let connect = |endpoint| OtlpSink::connect(&endpoint, selection);
+        let connect = |endpoint| OtlpSink::connect(endpoint, selection);
         let started = Endpoint::resolve(Signal::Traces, setting, &variable)
             .and_then(|endpoint| endpoint.map(connect).transpose());
         match setting {
@@ -82,14 +57,11 @@ impl OtlpSink {
         }
     }
 
-    fn connect(endpoint: &Endpoint, selection: Option<SpanSelection>) -> anyhow::Result<OtlpSink> {
-        let exporter = TraceExporter {
-            otlp: otlp_exporter!(OtlpExporter, endpoint)?,
-            node: Resource::builder_empty().build(),
-        };
-        let queue = Arc::new(Queue::start(exporter, endpoint.timeout));
+    fn connect(endpoint: Endpoint, selection: Option<SpanSelection>) -> anyhow::Result<OtlpSink> {
+        let queue = Arc::new(Queue::start(SpanEncoder, Client::new(endpoint)?));
         operations::export_to(Arc::clone(&queue));
         Ok(OtlpSink {
+            open_requests: OpenRequests::start(Arc::clone(&queue)),
             queue,
             selection: selection.map_or_else(OnceLock::new, OnceLock::from),
             // The SDK reads OTEL_TRACES_SAMPLER and its argument.
@@ -136,9 +108,11 @@ impl OtlpSink {
         Arc::clone(&self.queue.counts)
     }
 
-    /// Waits until all previously recorded spans are exported or dropped, but at most a few seconds.
-    pub async fn flush(&self) {
-        self.queue.flush().await;
+    /// Exports the recorded spans without further retries, and waits for at most a few seconds.
+    pub async fn close(&self) {
+        // No other node has these notices.
+        self.open_requests.export_older_than(Duration::ZERO);
+        self.queue.close().await;
     }
 }
 
@@ -168,23 +142,17 @@ impl SpanSink for OtlpSink {
     }
 }
 
-struct TraceExporter {
-    otlp: OtlpExporter,
-    node: Resource,
-}
+struct SpanEncoder;
 
-impl Exporter for TraceExporter {
+impl Encoder for SpanEncoder {
     type Record = QueuedSpan;
+    type Request = ExportTraceServiceRequest;
     const SIGNAL: &'static str = "traces";
 
-    fn set_resource(&mut self, resource: &Resource) {
-        self.node = resource.clone();
-    }
-
-    async fn export(&mut self, batch: Vec<QueuedSpan>) -> OTelSdkResult {
+    fn encode(&self, node: &Resource, batch: Vec<QueuedSpan>) -> Self::Request {
         let scope = InstrumentationScope::builder("troupe").build();
-        let service = |instance: &Address, worker: &str| service_of(&self.node, instance, worker);
-        let own_name = self.node.get(&"troupe.node.name".into());
+        let service = |instance: &Address, worker: &str| service_of(node, instance, worker);
+        let own_name = node.get(&"troupe.node.name".into());
         let is_other = |it: &Leader| {
             own_name
                 .as_ref()
@@ -212,12 +180,14 @@ impl Exporter for TraceExporter {
                 .or_default()
                 .push(span);
         }
-        // The SDK's exporter has one resource for each request.
+        let mut resource_spans = Vec::new();
         for ((service, predecessor), spans) in services {
-            let resource = resource_of(&self.node, service, predecessor);
-            self.otlp.set_resource(&resource);
-            self.otlp.export(spans).await?;
+            let resource = resource_of(node, service, predecessor);
+            resource_spans.extend(group_spans_by_resource_and_scope(
+                spans,
+                &(&resource).into(),
+            ));
         }
-        Ok(())
+        ExportTraceServiceRequest { resource_spans }
     }
 }

@@ -7,10 +7,11 @@
 mod console;
 mod endpoint;
 mod exporter;
-mod http_client;
 mod logs;
 pub(crate) mod names;
+mod open_requests;
 mod operations;
+mod otlp;
 mod program_spans;
 mod programs;
 mod queue;

@@ -1,5 +1,6 @@
 //! The names of the spans of programs, which `troupe trace` and the console also show. None contains a key or an id.
 
+use vm::reserved::STORED_RESULTS;
 use vm::spans::{EndedSpan, Ending, Operation, Request, Wait, WaitKind};
 
 pub(super) const HTTP: &str = "Http";
@@ -33,11 +34,10 @@ pub(crate) fn http_method(method: Option<&str>) -> Option<&'static str> {
 
 fn request(request: &Request) -> String {
     let (target, method) = (&request.target.name, request.method.as_deref());
-    let is_limiter = (request.target.key.as_ref())
-        .is_some_and(|key| key.starts_with(vm::worker::LIMITER_PREFIX));
     let name = match request.call {
         _ if target == HTTP => http_method(method).unwrap_or("HTTP").to_owned(),
-        _ if is_limiter => "wait for limit".to_owned(),
+        _ if request.is_for_limit() => "wait for limit".to_owned(),
+        _ if target == STORED_RESULTS => "stored result".to_owned(),
         _ if request.is_child => format!("start {target}"),
         Some(_) => handler(target, method),
         None => format!("send {}", handler(target, method)),
@@ -53,8 +53,13 @@ fn wait(wait: &Wait) -> String {
         WaitKind::StepTimeout => "timeout",
         WaitKind::Until => "until",
         WaitKind::Value => "wait for value",
+        WaitKind::Operator => "wait for operator",
     };
     (wait.received.as_ref()).map_or_else(|| kind.to_owned(), |message| format!("{kind} {message}"))
+}
+
+fn within(what: &str, step: Option<&str>) -> String {
+    step.map_or_else(|| what.to_owned(), |step| format!("{what} in {step}"))
 }
 
 pub(super) fn of(ended: &EndedSpan, worker: &str) -> String {
@@ -71,6 +76,12 @@ pub(super) fn of(ended: &EndedSpan, worker: &str) -> String {
         Operation::Wait(it) if ended.ending == Ending::Waiting => format!("waiting: {}", wait(it)),
         Operation::Wait(it) => wait(it),
         Operation::Rest => format!("{worker} (already running)"),
+        Operation::Schedule(method) => format!("schedule {}", handler(worker, Some(method))),
+        Operation::Retry(Some(step)) => format!("retrying {step}"),
+        Operation::Retry(None) => "retrying".to_owned(),
+        Operation::OpenRequest { request: it, step } => {
+            within(&format!("waiting: {}", request(it)), step.as_deref())
+        }
         Operation::Delay => "delayed".to_owned(),
         Operation::Pause => "paused".to_owned(),
         Operation::Resume => "resumed".to_owned(),
@@ -80,8 +91,7 @@ pub(super) fn of(ended: &EndedSpan, worker: &str) -> String {
             } else {
                 "rolled back"
             };
-            step.as_ref()
-                .map_or_else(|| what.to_owned(), |step| format!("{what} in {step}"))
+            within(what, step.as_deref())
         }
     }
 }

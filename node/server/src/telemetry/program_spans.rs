@@ -124,11 +124,11 @@ pub(super) fn convert(batch: &SpanBatch, ended: &EndedSpan) -> SpanData {
             name,
             is_call: true,
         } => set_rpc(&mut span, SpanKind::Server, worker, name.as_deref()),
-        Operation::Run | Operation::Rest | Operation::Handler { .. } => {
+        Operation::Run | Operation::Rest | Operation::Schedule(_) | Operation::Handler { .. } => {
             set_messaging(&mut span, SpanKind::Consumer, worker);
         }
         Operation::Try(number) => set(&mut span, "troupe.try", i64::from(*number)),
-        Operation::Request(request) => set_request(&mut span, request),
+        Operation::Request(request) => set_request(&mut span, request, worker),
         Operation::Wait(wait) => set_wait(&mut span, wait),
         Operation::Custom(_) => {
             set_custom(&mut span, ended.record.as_ref().unwrap_or(&Data::Undefined));
@@ -136,6 +136,8 @@ pub(super) fn convert(batch: &SpanBatch, ended: &EndedSpan) -> SpanData {
         Operation::Step(_)
         | Operation::Undo(_)
         | Operation::FailedTurn(_)
+        | Operation::Retry(_)
+        | Operation::OpenRequest { .. }
         | Operation::Delay
         | Operation::Pause
         | Operation::Resume => {}
@@ -165,10 +167,14 @@ fn outcome(ending: Ending) -> Option<&'static str> {
     })
 }
 
-fn set_request(span: &mut SpanData, request: &Request) {
+fn set_request(span: &mut SpanData, request: &Request, worker: &str) {
     let target = &request.target;
     if target.name == names::HTTP {
         return set_http(span, request);
+    }
+    // A viewer would draw the runtime's own bookkeeping as services.
+    if request.is_for_limit() || request.is_for_runtime() {
+        return;
     }
     match request.call {
         Some(_) => set_rpc(
@@ -180,7 +186,9 @@ fn set_request(span: &mut SpanData, request: &Request) {
         None => set_messaging(span, SpanKind::Producer, &target.name),
     }
     // Jaeger shows this name for a receiver that exports no spans.
-    set(span, "peer.service", target.name.clone());
+    if target.name != worker {
+        set(span, "peer.service", target.name.clone());
+    }
     if let Some(key) = &target.key {
         set(span, "troupe.target", format!("{}/{key}", target.name));
     }

@@ -1,5 +1,7 @@
 //! Queues the spans of programs for export, with those of client requests and failed attempts.
 
+use std::sync::Arc;
+
 use cluster::SystemState;
 use cluster::dispatch::Dispatch;
 use cluster_raft::leadership::ProgramSpanSink;
@@ -7,7 +9,7 @@ use cluster_raft::state_machine::span_backlog::{LedBatch, span_bytes};
 use futures::future::BoxFuture;
 use opentelemetry::trace::{SpanKind, Status};
 use transport::{Address, MessageId, Span, Stamp};
-use vm::spans::{SpanContext, SpanError, Trace};
+use vm::spans::{EndedSpan, Operation, SpanContext, SpanError, Trace};
 
 use super::exporter::OtlpSink;
 use super::program_spans::{plain, set, set_error, set_instance, set_rpc};
@@ -23,6 +25,24 @@ pub(crate) struct ClientRequest<'a> {
 }
 
 impl OtlpSink {
+    fn record_program_span(&self, ended: EndedSpan, run: &Arc<LedBatch>) {
+        let span = &ended.span;
+        let announced = match span.operation {
+            Operation::OpenRequest { .. } => span.parent,
+            Operation::Request(_) => {
+                self.open_requests.end(span.context.id);
+                None
+            }
+            _ => None,
+        };
+        let bytes = span_bytes(&ended);
+        let queued = QueuedSpan::Program(Box::new(ended), Arc::clone(run));
+        match announced {
+            Some(request) => self.open_requests.begin(request, queued),
+            None => self.queue.push(queued, bytes),
+        }
+    }
+
     /// Queues a child of the span that has sent a request. The times are Unix nanoseconds.
     fn record_within(
         &self,
@@ -101,11 +121,9 @@ impl ProgramSpanSink for OtlpSink {
         for mut batch in batches {
             let mut spans = std::mem::take(&mut batch.batch.spans);
             spans.retain(|it| self.samples_trace(it.span.context.trace));
-            let run = std::sync::Arc::new(batch);
+            let run = Arc::new(batch);
             for span in spans {
-                let bytes = span_bytes(&span);
-                self.queue
-                    .push(QueuedSpan::Program(Box::new(span), run.clone()), bytes);
+                self.record_program_span(span, &run);
             }
         }
     }
@@ -128,6 +146,6 @@ impl ProgramSpanSink for OtlpSink {
     }
 
     fn flush_spans(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.flush())
+        Box::pin(self.queue.flush())
     }
 }

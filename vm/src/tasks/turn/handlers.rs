@@ -118,7 +118,7 @@ impl<'p> Scheduler<'_, 'p> {
             }
             _ => None,
         };
-        self.begin_handler_span(scope, || Operation::Handler {
+        self.begin_handler_span(scope, body, || Operation::Handler {
             // A client can send any name, and the names of spans must be few.
             name: type_of(body).filter(|_| is_in(&class.handlers)),
             is_call: caller.is_some(),

@@ -158,6 +158,7 @@ impl<'p> Scheduler<'_, 'p> {
         match (kind, name.as_number()) {
             ("step", _) => self.begin_span(scope, || Operation::Step(text_of(&name))),
             ("try", Some(number)) => self.begin_span(scope, || Operation::Try(number as u32)),
+            ("plain", None) if let Some(step) = name.as_text() => self.name_undo_task(scope, step),
             _ => {}
         }
         Ok(Value::Node(scope))

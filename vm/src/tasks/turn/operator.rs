@@ -31,7 +31,9 @@ impl<'p> Scheduler<'_, 'p> {
             self.machine.capture_awaiters(error, step);
         }
         let terms = [Slot::Undefined, Slot::Undefined, body.into(), error.into()];
-        self.new_wait(wait::SLEEP, terms).map(Value::Node)
+        let promise = self.new_wait(wait::SLEEP, terms)?;
+        self.note_suspension_span(promise, &error);
+        Ok(Value::Node(promise))
     }
 
     /// Sleeps for the `delay` of `failure`, or until an operator decides about its request.
@@ -57,6 +59,7 @@ impl<'p> Scheduler<'_, 'p> {
             failure.into(),
         ];
         let promise = self.new_wait(wait::SLEEP, terms)?;
+        self.note_retry_span(&failure);
         self.expect_backoff_span();
         self.classify_sleep_span(promise);
         self.changes.has_new_retries = true;

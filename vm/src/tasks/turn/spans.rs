@@ -8,10 +8,12 @@ use std::cell::RefMut;
 use super::{Changes, Scheduler, Setting};
 use crate::protocol::Effect;
 use crate::protocol::spans::{CAUSE_SEPARATOR, SpanKey};
-use crate::spans::{Ending, Operation, Recorder, SpanContext, SpanError, Wait, WaitKind};
+use crate::spans::{
+    Ending, Operation, Recorder, SpanContext, SpanError, Wait, WaitKind, is_schedule_probe,
+};
 use js::bytecode::standard::FileOrigin;
-use js::data::FunctionIndex;
 use js::data::value::{HeapId, Value};
+use js::data::{Data, FunctionIndex};
 use js::image::layout::{scope, wait};
 use js::image::{Class, Key, Slot, view};
 use js::machine::Machine;
@@ -167,9 +169,12 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     pub(super) fn begin_handler_span(
         &mut self,
         scope: HeapId,
+        message: &Data,
         operation: impl FnOnce() -> Operation,
     ) {
-        if let Some(mut recorder) = self.recorder() {
+        if let Some(mut recorder) = self.recorder()
+            && !(recorder.names_all && is_schedule_probe(message))
+        {
             self.changes
                 .table
                 .anchors
@@ -248,6 +253,49 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             && let Some(Operation::Undo(step)) = recorder.operation_mut(key)
         {
             *step = Some(name(self));
+        }
+    }
+
+    /// Names the running undo, if it has no name yet. In edition 3, the runtime begins its task under the step's name.
+    pub(super) fn name_undo_task(&mut self, scope: HeapId, name: &Text) {
+        if let Some(mut recorder) = self
+            .recorder()
+            .filter(|it| it.names_all && !name.is_empty())
+            && let Some(key) = span_around(self.machine, self.changes, &recorder, Some(scope))
+            && let Some(Operation::Undo(step @ None)) = recorder.operation_mut(key)
+        {
+            *step = Some(name.to_string_lossy());
+        }
+    }
+
+    /// Shows that the current step has failed with `failure`, and waits for another attempt.
+    pub(super) fn note_retry_span(&self, failure: &Value<'p>) {
+        if let Some(mut recorder) = self.recorder() {
+            let around = span_around(
+                self.machine,
+                self.changes,
+                &recorder,
+                self.machine.state.scope,
+            );
+            recorder.note_retry(around, error_of(self.machine, failure));
+        }
+    }
+
+    /// Shows that the current step is suspended with `error`, for which it waits in the sleep `promise`.
+    pub(super) fn note_suspension_span(&self, promise: HeapId, error: &Value<'p>) {
+        if let Some(mut recorder) = self.recorder() {
+            let around = span_around(
+                self.machine,
+                self.changes,
+                &recorder,
+                self.machine.state.scope,
+            );
+            recorder.note_suspension(around, error_of(self.machine, error));
+            if recorder.names_all {
+                recorder
+                    .internal_sleeps
+                    .insert(promise.index(), WaitKind::Operator);
+            }
         }
     }
 

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use cluster::dispatch::{Dispatch, RequestEvent};
+use cluster::dispatch::{Clearance, Dispatch, RequestEvent};
 use cluster::query;
 
 use super::super::{DriverParts, log_unreadable};
@@ -55,18 +55,22 @@ pub(super) async fn admit(parts: &DriverParts, request: &Dispatch) -> Result<(),
     }
 }
 
-/// Waits until this node may send a request. Returns when it must not, or never if it has lost the shard.
-pub(super) async fn admit_with_ticket(
+/// Returns the ticket of a request that a shard has just passed to this leader. The next leader would take such a request
+/// for sent, unless it is withheld.
+pub(super) fn ticket_of(parts: &DriverParts, request: &Dispatch) -> Option<Ticket> {
+    let is_withheld = matches!(request.clearance, Clearance::Withheld(_));
+    (!is_withheld).then(|| parts.group.handover().ticket())
+}
+
+/// Like [`admit`], but never returns if this node has lost the shard.
+pub(super) async fn admit_as_leader(
     parts: &DriverParts,
     request: &Dispatch,
-) -> Result<Ticket, Rejection> {
-    let check = || async {
-        while !(parts.group.leads() && parts.extent.shards().contains(&parts.shard.0)) {
-            tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
-        }
-        admit(parts, request).await
-    };
-    parts.group.handover().admit(check).await
+) -> Result<(), Rejection> {
+    while !(parts.group.leads() && parts.extent.shards().contains(&parts.shard.0)) {
+        tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
+    }
+    admit(parts, request).await
 }
 
 /// Returns whether the request's call has timed out.

@@ -4,23 +4,24 @@
 //! no subscribers, the request is republished every second within the same attempt. A request that a node
 //! returns is republished at once, and one that a lost node may have held for its host after a few seconds.
 //!
+//! At a planned change of leader, a published request continues in a `relay`.
+//!
 //! A request whose release the shard records waits for an absent service in `absences` instead, and counts as unsent.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::codes;
 use cluster::dispatch::{Clearance, Dispatch, RequestEvent, ServiceError};
-use cluster::message::Caller;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use transport::headers::{ATTEMPT, DEADLINE, IDEMPOTENCY_KEY};
-use transport::{BusError, HeaderError, Headers, Subject};
+use vm::Semantics;
 
 use super::absences::Probe;
 use super::admission::Rejection;
+use super::publication::{PublishError, publish};
+use super::relay::Relay;
 use super::{
-    DriverParts, Notification, PendingRequests, admission, clearance, note_attempt, record, replies,
+    DriverParts, Notification, PendingRequests, admission, clearance, note_attempt, record,
 };
 use crate::clock::test_clock::{TestClock, TestClockMode};
 use crate::group::handover::Ticket;
@@ -40,6 +41,7 @@ pub(super) async fn run(
     pending: Arc<PendingRequests>,
     mut notifications: mpsc::UnboundedReceiver<Notification>,
     mut request: Dispatch,
+    ticket: Option<Ticket>,
 ) {
     let mut listens = pending.listens.subscribe();
     if listens.wait_for(|listens| *listens).await.is_err() {
@@ -53,6 +55,7 @@ pub(super) async fn run(
         request: &mut request,
         losses: 0,
         probe: None,
+        ticket,
         charged_until_us: None,
     };
     let ended = attempt.run().await;
@@ -71,13 +74,15 @@ pub(super) async fn run(
 }
 
 struct Attempt<'a> {
-    parts: &'a DriverParts,
+    parts: &'a Arc<DriverParts>,
     pending: &'a PendingRequests,
     notifications: &'a mut mpsc::UnboundedReceiver<Notification>,
     request: &'a mut Dispatch,
     /// The number of results of [`WaitResult::NodeLost`].
     losses: u32,
     probe: Option<Probe>,
+    /// Makes a planned change of leader wait, unless the shard knows that the request has not left.
+    ticket: Option<Ticket>,
     /// Under a rate, the end of the interval of the latest publication.
     charged_until_us: Option<u64>,
 }
@@ -92,7 +97,7 @@ impl Attempt<'_> {
             .subjects
             .service(&self.request.service);
         loop {
-            let mut ticket = self.admit().await?;
+            self.admit().await?;
             if self.request.is_at_most_once() && self.request.may_repeat {
                 return Ok(failed(ServiceError::unrepeatable(&self.request.service)));
             }
@@ -104,7 +109,7 @@ impl Attempt<'_> {
             let (mut wait_result, mut reason) = match publish(parts, subject.clone(), self.request)
                 .await
             {
-                Ok(()) => (self.await_response(&mut ticket).await, None),
+                Ok(()) => (self.await_response().await, None),
                 Err(PublishError::Permanent(error)) => return Ok(failed(error)),
                 Err(PublishError::Transient(reason)) => (WaitResult::NoSubscribers, Some(reason)),
             };
@@ -112,7 +117,7 @@ impl Attempt<'_> {
                 reason.get_or_insert_with(|| "the service's subject has no subscribers".to_owned());
                 self.refund_rate();
                 clearance::give_up(parts, self.request).await?;
-                drop(ticket);
+                self.ticket = None;
                 let wait_ms = parts.limits.service_retry_ms.min(self.left_ms());
                 wait_result = wait_for_notification(self.notifications, wait_ms).await;
             }
@@ -159,13 +164,19 @@ impl Attempt<'_> {
         }
     }
 
-    /// Waits until the request may be published. With the ticket, a planned change of leader waits for a probe's result.
-    async fn admit(&mut self) -> Result<Option<Ticket>, Rejection> {
-        if !matches!(self.request.clearance, Clearance::Withheld(_)) {
-            admission::admit(self.parts, self.request).await?;
-            self.charged_until_us = clearance::charge_rate(self.parts, self.request).await?;
-            return Ok(None);
+    /// Waits until the request may be published.
+    async fn admit(&mut self) -> Result<(), Rejection> {
+        if matches!(self.request.clearance, Clearance::Withheld(_)) {
+            self.await_service().await?;
         }
+        let held = self.ticket.take();
+        self.ticket = Some(clearance::admit(self.parts, self.request, held).await?);
+        self.charged_until_us = clearance::charge_rate(self.parts, self.request).await?;
+        clearance::obtain(self.parts, self.request).await
+    }
+
+    /// Waits until the service may be present, or it is this request's turn to find out.
+    async fn await_service(&mut self) -> Result<(), Rejection> {
         if self.probe.is_none() {
             let abandoned = async { while self.notifications.recv().await.is_some() {} };
             self.probe = tokio::select! {
@@ -177,10 +188,7 @@ impl Attempt<'_> {
         if self.probe.is_some() {
             self.await_subscriber().await?;
         }
-        let ticket = admission::admit_with_ticket(self.parts, self.request).await?;
-        self.charged_until_us = clearance::charge_rate(self.parts, self.request).await?;
-        clearance::obtain(self.parts, self.request).await?;
-        Ok(Some(ticket))
+        Ok(())
     }
 
     /// Waits while the bus reports that the service has no subscribers. Unlike publishing, that needs no release.
@@ -199,7 +207,8 @@ impl Attempt<'_> {
     }
 
     /// Waits for the response to the published request, and ends a probe that has found the service.
-    async fn await_response(&mut self, ticket: &mut Option<Ticket>) -> WaitResult {
+    async fn await_response(&mut self) -> WaitResult {
+        let published_ms = self.parts.time.now_ms();
         if self.probe.is_some() {
             let result = wait_for_notification(self.notifications, PROBE_MS).await;
             let is_found = !matches!(result, WaitResult::NoSubscribers | WaitResult::Abandoned);
@@ -210,16 +219,18 @@ impl Attempt<'_> {
                 return result;
             }
         }
-        *ticket = None;
+        let parts = self.parts;
         let left_ms = self.left_ms();
-        wait_for_response(
-            self.parts,
-            self.pending,
-            self.notifications,
-            (self.request, self.losses),
-            left_ms,
-        )
-        .await
+        let until_ms = published_ms.saturating_add(left_ms.min(parts.limits.service_silence_ms));
+        let request = &*self.request;
+        let handover = hand_over(parts, request, until_ms, &mut self.ticket);
+        let attempt = (request, self.losses);
+        let response = wait_for_response(parts, self.pending, self.notifications, attempt, left_ms);
+        tokio::select! {
+            biased;
+            result = response => result,
+            () = handover => WaitResult::Abandoned,
+        }
     }
 
     fn left_ms(&self) -> u64 {
@@ -232,6 +243,26 @@ impl Attempt<'_> {
                 .saturating_sub(self.parts.time.now_ms()),
         }
     }
+}
+
+/// Waits for a planned change of leader, and returns once a relay has taken the published request over.
+async fn hand_over(
+    parts: &Arc<DriverParts>,
+    request: &Dispatch,
+    until_ms: u64,
+    ticket: &mut Option<Ticket>,
+) {
+    if let Some(held) = ticket {
+        held.requested().await;
+    }
+    if parts.supports(Semantics::hands_over_requests) {
+        let relay = Relay::new(parts, request, until_ms);
+        if let Some(responses) = relay.subscribe().await {
+            return relay.start(responses, ticket.take());
+        }
+    }
+    *ticket = None;
+    std::future::pending::<()>().await;
 }
 
 /// Returns the result of an attempt that ends with an error before it is published.
@@ -286,57 +317,4 @@ async fn wait_for_notification(
         Ok(None) => WaitResult::Abandoned,
         Err(_) => WaitResult::TimedOut,
     }
-}
-
-/// The reason why a request was not published.
-enum PublishError {
-    /// The request can never be sent.
-    Permanent(ServiceError),
-    /// The bus is temporarily unavailable.
-    Transient(String),
-}
-
-async fn publish(
-    parts: &DriverParts,
-    subject: Subject,
-    request: &Dispatch,
-) -> Result<(), PublishError> {
-    let never = |code: &str, message: String| {
-        PublishError::Permanent(ServiceError::new(code, message, false))
-    };
-    let payload =
-        replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;
-    let headers =
-        headers(parts, request).map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
-    let endpoint = &parts.router.endpoint;
-    let reply = endpoint
-        .subjects
-        .answer(parts.shard, &request.stamp.id.to_string());
-    let bus = &endpoint.buses.traffic;
-    let published = bus.publish_with_reply(subject, reply, headers, payload);
-    published.await.map_err(|error| match error {
-        BusError::TooLarge { .. } => {
-            let service = &request.service;
-            let message = format!("cannot send the message to the service {service}: {error}");
-            never(codes::TOO_LARGE, message)
-        }
-        error => PublishError::Transient(error.to_string()),
-    })
-}
-
-fn headers(parts: &DriverParts, request: &Dispatch) -> Result<Headers, HeaderError> {
-    let mut headers =
-        crate::leadership::program_spans::headers_of(parts, &request.stamp, &request.body)?;
-    let attempt = if request.may_repeat {
-        request.overall_attempt().max(2)
-    } else {
-        request.overall_attempt()
-    };
-    let key = transport::MessageId(request.key.0).to_string();
-    headers.set(IDEMPOTENCY_KEY, key)?;
-    headers.set(ATTEMPT, attempt.to_string())?;
-    headers.set(DEADLINE, request.until_ms.to_string())?;
-    let caller = Caller::new(request.from.as_ref(), request.call, &request.body);
-    headers.set(Caller::HEADER, caller.to_header())?;
-    Ok(headers)
 }

@@ -6,6 +6,7 @@ use cluster::dispatch::{Clearance, Dispatch, RequestEvent};
 
 use super::admission::{self, Rejection};
 use super::{DriverParts, record};
+use crate::group::handover::Ticket;
 
 /// Records that the request has reached no receiver, if this leader is its only sender.
 pub(super) async fn give_up(parts: &DriverParts, request: &mut Dispatch) -> Result<(), Rejection> {
@@ -14,6 +15,28 @@ pub(super) async fn give_up(parts: &DriverParts, request: &mut Dispatch) -> Resu
         request.clearance = Clearance::Withheld(returns.wrapping_add(1));
     }
     Ok(())
+}
+
+/// Waits until this node may send a request, and returns the ticket with which a handover waits for it. If a handover has
+/// asked for the ticket that the request holds, the request first goes back to its shard.
+pub(super) async fn admit(
+    parts: &DriverParts,
+    request: &mut Dispatch,
+    held: Option<Ticket>,
+) -> Result<Ticket, Rejection> {
+    if let Some(ticket) = held {
+        let admitted = tokio::select! {
+            biased;
+            () = ticket.requested() => None,
+            admitted = admission::admit_as_leader(parts, request) => Some(admitted),
+        };
+        match admitted {
+            Some(admitted) => return admitted.map(|()| ticket),
+            None => give_up(parts, request).await?,
+        }
+    }
+    let check = || admission::admit_as_leader(parts, request);
+    parts.group.handover().admit(check).await
 }
 
 /// Counts a request towards its rate, and returns the end of its interval. If it would exceed the rate, the shard takes

@@ -62,8 +62,9 @@ impl Attempts {
             exchange: Exchange::default(),
         };
         let slots = self.slots_for(&parts, &request);
+        let ticket = admission::ticket_of(&parts, &request);
         drop(tokio::spawn(async move {
-            attempt.run(&parts, &slots, &mut request).await
+            attempt.run(&parts, &slots, &mut request, ticket).await
         }));
     }
 
@@ -83,13 +84,15 @@ async fn await_slot<'s>(
     parts: &DriverParts,
     slots: &'s Semaphore,
     request: &mut Dispatch,
+    mut held: Option<Ticket>,
 ) -> Result<(Option<SemaphorePermit<'s>>, Ticket), Rejection> {
     let mut slot = slots.try_acquire().ok();
     if slot.is_none() {
         clearance::give_up(parts, request).await?;
+        held = None;
         slot = slots.acquire().await.ok();
     }
-    let ticket = admission::admit_with_ticket(parts, request).await?;
+    let ticket = clearance::admit(parts, request, held).await?;
     clearance::charge_rate(parts, request).await?;
     clearance::obtain(parts, request).await?;
     Ok((slot, ticket))
@@ -102,6 +105,7 @@ impl Attempt {
         parts: &DriverParts,
         slots: &Semaphore,
         request: &mut Dispatch,
+        held: Option<Ticket>,
     ) -> Option<()> {
         // The streams that a handover waits for need their acknowledgements, which reach no server.
         if request
@@ -109,13 +113,14 @@ impl Attempt {
             .data()
             .is_ok_and(|body| body.property("read").is_some())
         {
+            drop(held);
             let report = perform_once(parts, BuiltIn::Http, request, &self.exchange).await;
             return self
                 .unless_aborted(record(parts, request.stamp.id, report))
                 .await
                 .map(drop);
         }
-        let queued = await_slot(parts, slots, request);
+        let queued = await_slot(parts, slots, request, held);
         let (slot, ticket) = match self.unless_aborted(queued).await? {
             Ok(admitted) => admitted,
             Err(rejection) => {

@@ -13,6 +13,7 @@ use transport::{BusError, BusMessage, Headers, MessageId, Route, SubscribeOption
 
 use super::pace::Pace;
 use super::{DriverParts, Notification, PendingRequests, record, replies};
+use crate::group::handover::Ticket;
 
 /// Listens until the bus is closed.
 pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) {
@@ -76,9 +77,11 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
             RequestEvent::Error(error) => Some(error.message.clone()),
             _ => None,
         };
+        // The attempt ends now, so a handover must wait for this commit instead.
+        let response = (message, parts.group.handover().ticket());
         pending.notify(request, Notification::Reported(error));
         records.extend(held.map(|note| record_and_confirm(&parts, request, note, None)));
-        records.push(record_and_confirm(&parts, request, report, Some(message)));
+        records.push(record_and_confirm(&parts, request, report, Some(response)));
     }
 }
 
@@ -99,9 +102,10 @@ async fn record_and_confirm(
     parts: &DriverParts,
     request: MessageId,
     report: RequestEvent,
-    message: Option<BusMessage>,
+    response: Option<(BusMessage, Ticket)>,
 ) {
     let wanted = record(parts, request, report).await;
+    let message = response.map(|(message, _)| message);
     let message = message.filter(|message| message.reply.is_some());
     if let (Some(wanted), Some(message)) = (wanted, message) {
         let payload = Bytes::from(format!("{{\"wanted\":{wanted}}}"));

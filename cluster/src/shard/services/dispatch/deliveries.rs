@@ -147,7 +147,11 @@ impl Deliveries {
         let at_ms = records.now_ms;
         let is_overdue =
             deadline_of(&request.message).is_some_and(|deadline_ms| deadline_ms <= at_ms);
+        let is_withholding = at_ms < records.withholds_until_ms;
         match self.of(request) {
+            None | Some(Delivery::Queued) if is_withholding && request.attempts == 0 => {
+                self.set(request, Delivery::Withheld { returns: 0 });
+            }
             // Requests that time out together would otherwise release each other, and all be in doubt.
             Some(Delivery::Queued) if is_overdue => {
                 self.set(request, Delivery::Withheld { returns: 0 });

@@ -29,6 +29,8 @@ impl Workers {
             RequestEvent::Unsent(_)
                 | RequestEvent::Release(_)
                 | RequestEvent::Renew { .. }
+                | RequestEvent::Lease(_)
+                | RequestEvent::Returned(..)
                 | RequestEvent::NoResponse { .. }
         ) {
             deliveries.note_response(&request);
@@ -57,6 +59,10 @@ impl Workers {
                 self.fail_request(request, error)?;
             }
             _ if request.is_aborted() => return Ok(false),
+            RequestEvent::Lease(lease) => return self.lease_request(request, *lease),
+            RequestEvent::Returned(lease, clearance) => {
+                return self.return_request(request, *lease, *clearance);
+            }
             RequestEvent::Working { for_ms } => self.mark_accepted(request, *for_ms)?,
             RequestEvent::Progress { for_ms, body } => {
                 let original = request.message.clone();

@@ -206,3 +206,127 @@ fn a_damaged_or_missing_file_is_reported_and_never_collected() {
         assert!(stores.damage(GROUP).is_some());
     }
 }
+
+/// Stops the stores, lets `change` alter their only value file, and opens them again.
+fn reopened(
+    (directory, stores, store): (TempDir, DiskStores, Box<dyn StateStore>),
+    scrub_delay: Duration,
+    change: impl FnOnce(&Path),
+) -> (TempDir, DiskStores, Box<dyn StateStore>) {
+    drop((store, stores));
+    change(&value_files(&directory)[0]);
+    let settings = DiskSettings {
+        scrub_delay,
+        ..settings()
+    };
+    let stores = DiskStores::open(directory.path(), settings).unwrap();
+    stores.use_value_files();
+    let store = stores.open(GROUP).unwrap();
+    (directory, stores, store)
+}
+
+const NEVER: Duration = Duration::from_secs(3600);
+const SOON: Duration = Duration::from_millis(2);
+
+fn with_one_value() -> (TempDir, DiskStores, Box<dyn StateStore>) {
+    let (directory, stores, mut store) = opened(settings());
+    stores.use_value_files();
+    store.put(&key(1), value(1));
+    commit(&mut *store);
+    (directory, stores, store)
+}
+
+fn reference_of(stores: &DiskStores, key: &[u8]) -> crate::disk::values::Reference {
+    let base = group(stores).read().unwrap().base.clone().unwrap();
+    let row = base.get(key).unwrap().unwrap();
+    crate::disk::values::Reference::decode(&row)
+        .unwrap()
+        .unwrap()
+}
+
+/// Rewrites a reference as the releases before the checksum wrote it.
+fn remove_checksum(stores: &DiskStores, key: &[u8]) {
+    let base = group(stores).read().unwrap().base.clone().unwrap();
+    let old = reference_of(stores, key);
+    let mut new = old.clone();
+    new.checksum = None;
+    let key = Bytes::copy_from_slice(key);
+    let change = references::Relocation { key, old, new };
+    references::relocate(&stores.running.engine, &base, vec![change]).unwrap();
+}
+
+/// Replaces a value file by an intact one with the same id, and a value of the same size.
+fn substitute(path: &Path, key: Vec<u8>) {
+    let id = path.file_name().unwrap().to_str().unwrap().parse().unwrap();
+    let other = TempDir::new().unwrap();
+    let files = crate::disk::values::ValueFiles::open(other.path(), id).unwrap();
+    files.create(&[(key.into(), value(2))]).unwrap();
+    std::fs::copy(files.path(id), path).unwrap();
+}
+
+#[test]
+fn the_id_of_a_lost_file_is_not_used_again() {
+    let mut lost = PathBuf::new();
+    let (directory, _stores, mut store) = reopened(with_one_value(), NEVER, |path| {
+        std::fs::remove_file(path).unwrap();
+        lost = path.to_owned();
+    });
+    store.put(&key(2), value(2));
+    commit(&mut *store);
+    assert!(value_files(&directory).len() == 1 && !lost.exists());
+    let read = store.get(&key(1));
+    assert!(matches!(read, Err(StoreError::Corrupt { .. })));
+}
+
+#[test]
+fn a_file_with_other_content_is_never_read() {
+    for (has_checksum, other_key) in [(true, key(1)), (false, key(2))] {
+        let filled = with_one_value();
+        if !has_checksum {
+            remove_checksum(&filled.1, &key(1));
+        }
+        let (_directory, _stores, store) =
+            reopened(filled, NEVER, |path| substitute(path, other_key));
+        let view = store.reader().view().unwrap();
+        assert!(store.get(&key(1)).is_err() && store.scan(b"", None, 9).is_err());
+        // Backups and snapshots read through a view.
+        assert!(view.get(&key(1)).is_err() && view.page(None, 1 << 20).is_err());
+    }
+}
+
+#[test]
+fn the_scrubber_finds_a_lost_truncated_or_stale_file_that_nothing_reads() {
+    let changes: [fn(&Path); 4] = [
+        |path| std::fs::remove_file(path).unwrap(),
+        |path| std::fs::remove_dir_all(path.parent().unwrap()).unwrap(),
+        |path| std::fs::write(path, &std::fs::read(path).unwrap()[..9000]).unwrap(),
+        |path| substitute(path, key(1)),
+    ];
+    for change in changes {
+        let (_directory, stores, _store) = reopened(with_one_value(), SOON, change);
+        wait_until("the scrubber finds it", || stores.damage(GROUP).is_some());
+    }
+}
+
+#[test]
+fn the_scrubber_adds_checksums_to_old_references() {
+    let filled = with_one_value();
+    remove_checksum(&filled.1, &key(1));
+    assert_eq!(filled.2.get(&key(1)).unwrap(), Some(value(1)));
+    let (_directory, stores, store) = reopened(filled, SOON, |_| ());
+    wait_until("the reference has a checksum", || {
+        reference_of(&stores, &key(1)).checksum.is_some()
+    });
+    assert_eq!(store.get(&key(1)).unwrap(), Some(value(1)));
+    assert_eq!(stores.damage(GROUP), None);
+}
+
+#[test]
+fn the_scrubber_ignores_the_deleted_files_of_a_discarded_half() {
+    let (directory, stores, mut store) = filled();
+    store.split(b"key-000009z", None).unwrap();
+    wait_until("ten values remain", || stored_values(&directory) == 10);
+    let base = group(&stores).read().unwrap().base.clone().unwrap();
+    let check = references::ReferenceCheck::new(&stores.running.engine, &base);
+    check.run(|| std::ops::ControlFlow::Continue(())).unwrap();
+}

@@ -3,6 +3,7 @@
 //! The file's content is cut into blocks of a fixed size. After them come a directory of the keys, and the directory's
 //! offset. Each block and the directory is a frame: a length, a checksum, and data compressed with LZ4.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::ops::{ControlFlow, Range};
@@ -67,9 +68,13 @@ pub(super) fn write(
         blocks: offsets[content.start / BLOCK_BYTES]..offsets[content.end.div_ceil(BLOCK_BYTES)],
         content,
     };
-    let references = values.into_iter().map(|ranges| Reference {
-        file: id,
-        extents: ranges.into_iter().map(extent).collect(),
+    let references = values.into_iter().zip(pairs).map(|(ranges, (_, value))| {
+        let location = Reference {
+            file: id,
+            extents: ranges.into_iter().map(extent).collect(),
+            checksum: None,
+        };
+        location.with_checksum_of(value)
     });
     let bytes = end + directory_bytes + TRAILER_BYTES;
     Ok((bytes as u64, references.collect()))
@@ -105,6 +110,8 @@ pub(in crate::disk) struct ValueFile {
     file: File,
     /// The offset and the content of the block that was read last, in which the next key's value often starts.
     block: Option<(usize, Vec<u8>)>,
+    /// The size of each key's value, once a reference without a checksum has been read.
+    sizes: Option<BTreeMap<Bytes, usize>>,
 }
 
 impl ValueFile {
@@ -116,6 +123,7 @@ impl ValueFile {
             id,
             file: File::open(path).map_err(named)?,
             block: None,
+            sizes: None,
         })
     }
 
@@ -129,7 +137,28 @@ impl ValueFile {
         Ok(bytes)
     }
 
-    pub(super) fn read(&mut self, reference: &Reference) -> io::Result<Bytes> {
+    /// Returns the value of a stored key. Fails unless this is the file to which the value was written.
+    pub(super) fn read(&mut self, key: &[u8], reference: &Reference) -> io::Result<Bytes> {
+        let value = self.read_extents(reference)?;
+        let is_listed = reference.checksum.is_some() || self.size_of(key)? == Some(value.len());
+        if is_listed && reference.matches(&value) {
+            return Ok(value);
+        }
+        Err(damaged(format!(
+            "the value file {} does not have the value that its key refers to",
+            self.id
+        )))
+    }
+
+    fn size_of(&mut self, key: &[u8]) -> io::Result<Option<usize>> {
+        let sizes = match self.sizes.take() {
+            Some(sizes) => sizes,
+            None => self.directory()?.keys.into_iter().collect(),
+        };
+        Ok(self.sizes.insert(sizes).get(key).copied())
+    }
+
+    fn read_extents(&mut self, reference: &Reference) -> io::Result<Bytes> {
         let lengths = reference.extents.iter().map(|extent| extent.content.len());
         let mut value = Vec::with_capacity(lengths.sum());
         for Extent { content, blocks } in &reference.extents {

@@ -54,7 +54,10 @@ pub(super) struct NewFile {
 
 impl ValueFiles {
     /// Lists the files in a keyspace's directory, and removes those that a crash left incomplete.
-    pub(super) fn open(keyspace: &Path) -> io::Result<Self> {
+    ///
+    /// `unused_id` must exceed the id of every file that has ever existed. The directory cannot show that, because it
+    /// may have lost the newest file, to which tables still refer.
+    pub(super) fn open(keyspace: &Path, unused_id: u64) -> io::Result<Self> {
         let directory = keyspace.join(DIRECTORY);
         let entries = match std::fs::read_dir(&directory) {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
@@ -69,9 +72,10 @@ impl ValueFiles {
                 std::fs::remove_file(entry.path())?;
             }
         }
+        let after_newest = sizes.keys().next_back().map_or(0, |id| id + 1);
         Ok(Self {
             directory,
-            next_id: AtomicU64::new(sizes.keys().next_back().map_or(0, |id| id + 1)),
+            next_id: AtomicU64::new(unused_id.max(after_newest)),
             sizes: Mutex::new(sizes),
             epoch: RwLock::default(),
             retired: Mutex::default(),
@@ -174,19 +178,19 @@ impl Clone for ValueReader {
 
 impl ValueReader {
     /// Returns the value that a table's row holds or refers to.
-    pub(super) fn value(&mut self, stored: &[u8]) -> io::Result<Bytes> {
+    pub(super) fn value(&mut self, key: &[u8], stored: &[u8]) -> io::Result<Bytes> {
         match Reference::decode(stored)? {
-            Some(reference) => self.read(&reference),
+            Some(reference) => self.read(key, &reference),
             // Copy, because a slice would keep its whole block in memory.
             None => Ok(Bytes::copy_from_slice(stored)),
         }
     }
 
-    pub(super) fn read(&mut self, reference: &Reference) -> io::Result<Bytes> {
+    pub(super) fn read(&mut self, key: &[u8], reference: &Reference) -> io::Result<Bytes> {
         let file = match self.open.take() {
             Some(file) if file.id() == reference.file => file,
             _ => self.files.file(reference.file)?,
         };
-        self.open.insert(file).read(reference)
+        self.open.insert(file).read(key, reference)
     }
 }

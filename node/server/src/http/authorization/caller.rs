@@ -13,7 +13,7 @@ use axum::http::request::Parts;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use transport::Address;
+use transport::{Address, Namespace};
 
 use crate::access::{Access, AccessRequest, Client, Permission, Rules};
 use crate::http::tls::ClientCertificate;
@@ -120,6 +120,24 @@ impl Caller {
     /// Like [`Caller::require_outcome`], for the permission to send.
     pub(in crate::http) fn require_send(&self, receiver: &Address) -> Result<(), Box<Problem>> {
         self.require(Permission::Send, "\"send\"", receiver)
+    }
+
+    /// Checks that the client may administer a namespace, for a request whose body asks for more than its route does.
+    pub(in crate::http) fn require_admin(&self, namespace: &Namespace) -> Result<(), Box<Problem>> {
+        let Some(known) = &self.0 else {
+            return Ok(());
+        };
+        let wanted = AccessRequest {
+            need: Permission::Admin,
+            namespace: namespace.as_str(),
+            name: None,
+        };
+        let Some(problem) = refusal(Some(&known.client), &wanted) else {
+            return Ok(());
+        };
+        let who = known.client.name.as_str();
+        tracing::warn!(target: "audit", who, %namespace, code = problem.code, "audit: refused");
+        Err(Box::new(problem))
     }
 
     fn require(

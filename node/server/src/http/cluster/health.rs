@@ -1,10 +1,10 @@
 //! The liveness (`/healthz`) and readiness (`/readyz`) probes.
 //!
-//! A node is ready if it has joined a cluster, reaches a majority of the nodes, has free disk space, is not shutting
-//! down or removed, and every shard has a leader. Failing subscriptions are listed but do not affect readiness.
+//! A node is ready if it has joined a cluster, reaches a majority of the nodes, makes progress, has free disk space, is
+//! not shutting down or removed, and every shard has a leader. Failing subscriptions are listed but do not affect readiness.
 //!
-//! With `?scope=node`, full disks and leaderless shards are ignored. They can affect all nodes at once, and a load
-//! balancer would then also cut off the remaining shards and the operator.
+//! With `?scope=node`, full disks, leaderless shards and a stall that no other node can make up for are ignored. They can
+//! affect all nodes at once, and a load balancer would then also cut off the remaining shards and the operator.
 //!
 //! With `?redundant=true`, the node must also have added its share of redundancy once since it started, so that a
 //! rolling restart or replacement does not stop the next node too early.
@@ -19,6 +19,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use cluster_raft::routing::REMOVED;
+use cluster_raft::types::Condition;
 use serde::Deserialize;
 use transport::{NodeId, ShardId};
 
@@ -95,7 +96,8 @@ fn readiness_in(context: &Context, scope: Scope) -> Readiness {
         let removed = gateway.groups().is_removed();
         obstacle = removed
             .then(|| REMOVED.to_owned())
-            .or_else(|| cut_off(gateway));
+            .or_else(|| cut_off(gateway))
+            .or_else(|| stall(gateway, scope));
         if scope == Scope::Cluster {
             obstacle = obstacle
                 .or_else(|| gateway.groups().shortage())
@@ -117,6 +119,15 @@ fn readiness_in(context: &Context, scope: Scope) -> Readiness {
         reason,
         failing_subscriptions: failing,
     }
+}
+
+/// Returns the reason if this node makes no progress. One that is only as slow as the others stays ready.
+fn stall(gateway: &Gateway, scope: Scope) -> Option<String> {
+    let condition = gateway.groups().condition();
+    let is_stuck = scope == Scope::Cluster && matches!(condition, Condition::Stuck(_));
+    condition
+        .problem()
+        .filter(|_| condition.is_withdrawn() || is_stuck)
 }
 
 /// Returns the reason if this node cannot reach a majority of the nodes.

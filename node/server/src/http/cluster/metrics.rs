@@ -63,6 +63,7 @@ impl Collector for Scrape {
         response_metrics(out, context)?;
         backup_metrics(out, context)?;
         process::encode(out, &context.data)?;
+        stall_metrics(out, context)?;
         let Ok(gateway) = context.gateway() else {
             // A node that is still starting has no gateway, so report only its log and memory statistics.
             return context.startup.statistics().map_or(Ok(()), |counts| {
@@ -176,6 +177,15 @@ fn secret_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
     metrics! { out;
         gauge troupe_secrets_refused = u64::from(is_invalid),
             "1 if a file in the secrets directory is invalid and its previous version is still in use";
+    }
+}
+
+fn stall_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
+    let gateway = context.gateway();
+    let is_stalled = gateway.is_ok_and(|it| it.groups().condition().problem().is_some());
+    metrics! { out;
+        gauge troupe_node_stalled = u64::from(is_stalled),
+            "1 if the node cannot flush, apply or be heard by the other nodes";
     }
 }
 

@@ -1,16 +1,19 @@
 //! `/v1/migrations` and `/v1/batches`: starts, reports and cancels background jobs.
 
-use api::{BatchPage, BatchView, MigrationPage, MigrationView, SelectedRunPage};
+use api::{
+    BatchAction, BatchPage, BatchView, MigrationPage, MigrationView, SelectedRunPage, StartBatch,
+};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use transport::Namespace;
 
 use crate::gateway::GatewayError;
-use crate::http::Context;
 use crate::http::authorization::Caller;
 use crate::http::request::{Body, PAGE_MAX, Parameters, PathParameters, page_default};
+use crate::http::{Context, problems};
 
 /// `?limit=&cursor=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -78,12 +81,17 @@ pub(in crate::http) async fn start_batch(
     path: PathParameters,
     caller: Caller,
     body: Body,
-) -> Result<(StatusCode, Json<BatchView>), GatewayError> {
+) -> Result<Response, GatewayError> {
     let namespace = Namespace::new(path.namespace())?;
-    let started = context
-        .jobs()?
-        .start_batch(&namespace, body.json()?, caller.name());
-    Ok((StatusCode::ACCEPTED, Json(started.await?)))
+    let start: StartBatch = body.json()?;
+    if start.action == BatchAction::Erase
+        && let Err(problem) = caller.require_admin(&namespace)
+    {
+        return Ok(problems::response(&problem));
+    }
+    let jobs = context.jobs()?;
+    let started = jobs.start_batch(&namespace, start, caller.name()).await?;
+    Ok((StatusCode::ACCEPTED, Json(started)).into_response())
 }
 
 pub(in crate::http) async fn list_batches(

@@ -19,6 +19,7 @@ use crate::http::Context;
 use crate::http::authorization::Revocation;
 use crate::http::request::PathParameters;
 use crate::http::server::ConnectionPermit;
+use crate::http::steering::unfit_error;
 
 /// The interval between pings.
 const PING: Duration = Duration::from_secs(10);
@@ -31,6 +32,11 @@ const READ_BUFFER_BYTES: usize = 16 << 10;
 /// How long to wait for the host to confirm a close.
 const CLOSE_WAIT: Duration = Duration::from_secs(1);
 
+/// How long requests wait for a host that may have stopped.
+const LOST_HOST_WAIT: Duration = Duration::from_secs(2);
+/// How long they wait for one that the node has sent away. That host is alive, but may have to wait for a restart.
+const MOVING_HOST_WAIT: Duration = Duration::from_secs(15);
+
 /// The way in which a connection ended.
 enum End {
     /// The host closed it, or it broke.
@@ -38,7 +44,21 @@ enum End {
     Silent,
     /// The node is shutting down.
     Leaving,
+    /// The node has stalled, or cannot reach the service's shard.
+    Unfit,
     Fault(Fault),
+}
+
+impl End {
+    /// Returns how long the host's running requests wait for it to reconnect, before they are retried.
+    fn reconnection_time(&self) -> Option<Duration> {
+        match self {
+            // A silent host may have reconnected long ago, and otherwise its heartbeats are about to expire anyway.
+            End::Silent => None,
+            End::Closed | End::Fault(_) => Some(LOST_HOST_WAIT),
+            End::Leaving | End::Unfit => Some(MOVING_HOST_WAIT),
+        }
+    }
 }
 
 pub(in crate::http) async fn connect(
@@ -64,6 +84,14 @@ pub(in crate::http) async fn connect(
     if *context.leaving.borrow() {
         return Err(GatewayError::Starting("it is shutting down".to_owned()));
     }
+    let gateway = context.gateway()?;
+    let condition = gateway.groups().condition();
+    if condition.is_withdrawn() {
+        return Err(unfit_error(condition, false));
+    }
+    let unfit = gateway.unfit_for(gateway.shard_of(&service)?);
+    // The host's last reports, and the time that it gets to reconnect, must be committed before the node stops.
+    let shutdown_delay = gateway.groups().delay_shutdown();
     let mut connection =
         Connection::open(Arc::clone(&context.components()?.hosts), service).await?;
     let (revocation, permit) = (
@@ -75,41 +103,42 @@ pub(in crate::http) async fn connect(
         .max_frame_size(MESSAGE_BYTES_MAX)
         .read_buffer_size(READ_BUFFER_BYTES);
     Ok(upgrade.on_upgrade(move |mut socket| async move {
-        let end = serve(
-            &mut socket,
-            &mut connection,
-            revocation,
-            context.leaving.clone(),
-        )
-        .await;
-        // A silent host may have reconnected long ago, and otherwise its heartbeats are about to expire anyway.
-        let reclaim = !matches!(end, End::Silent);
+        let interrupted = interruption(revocation, context.leaving.clone(), unfit);
+        let end = serve(&mut socket, &mut connection, interrupted).await;
+        let reclaim = end.reconnection_time();
         tokio::join!(
             timeout(CLOSE_WAIT, close(socket, end)).map(drop),
             connection.close(reclaim)
         );
-        drop(permit);
+        drop((permit, shutdown_delay));
     }))
+}
+
+/// Waits for a reason of the node to end the connection.
+async fn interruption(
+    revocation: Option<Revocation>,
+    mut leaving: watch::Receiver<bool>,
+    unfit: impl Future<Output = ()>,
+) -> End {
+    let revoked = async {
+        match revocation {
+            Some(Revocation(revoked)) => revoked.await,
+            None => pending().await,
+        }
+    };
+    tokio::select! {
+        problem = revoked => End::Fault(Fault { code: problem.code, detail: problem.detail }),
+        _ = leaving.wait_for(|leaving| *leaving) => End::Leaving,
+        () = unfit => End::Unfit,
+    }
 }
 
 async fn serve(
     socket: &mut WebSocket,
     connection: &mut Connection,
-    revocation: Option<Revocation>,
-    mut leaving: watch::Receiver<bool>,
+    interrupted: impl Future<Output = End>,
 ) -> End {
-    let mut ended = std::pin::pin!(async {
-        let revoked = async {
-            match revocation {
-                Some(Revocation(revoked)) => revoked.await,
-                None => pending().await,
-            }
-        };
-        tokio::select! {
-            problem = revoked => End::Fault(Fault { code: problem.code, detail: problem.detail }),
-            _ = leaving.wait_for(|leaving| *leaving) => End::Leaving,
-        }
-    });
+    let mut ended = std::pin::pin!(interrupted);
     let (mut heard, mut pings) = (
         Instant::now(),
         tokio::time::interval_at(Instant::now() + PING, PING),
@@ -170,6 +199,7 @@ async fn close(mut socket: WebSocket, end: End) -> Result<(), axum::Error> {
         End::Silent => return Ok(()),
         End::Closed => None,
         End::Leaving => Some(close_code::AWAY),
+        End::Unfit => Some(close_code::AGAIN),
         End::Fault(Fault { code, detail }) => {
             let fault = serde_json::to_string(&NodeFrame::Fault {
                 code: &code,

@@ -10,6 +10,7 @@ use cluster::system::Job;
 use transport::Address;
 
 use super::Request;
+use crate::administration::Administration;
 use crate::gateway::{Consistency, Delivery, GatewayError, KillCall, ResumePlans};
 use crate::inspection::Inspection;
 use crate::jobs::Jobs;
@@ -77,6 +78,13 @@ impl Jobs {
             BatchAction::Retry => {
                 let inspection = Inspection::new(Arc::clone(&self.gateway));
                 inspection.end_backoffs(&target).await?
+            }
+            BatchAction::Erase => {
+                let administration = Administration::new(Arc::clone(&self.gateway));
+                match administration.erase(&target, false).await {
+                    Err(unknown) if unknown.problem().status == 404 => false,
+                    result => result.map(|_| true)?,
+                }
             }
             BatchAction::Restart => {
                 self.gateway.restart(&target, &delivery).await?;

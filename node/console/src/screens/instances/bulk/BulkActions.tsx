@@ -42,7 +42,7 @@ export function BulkActions({ selected, filter, disabledReason }: BulkActionsPro
           label: `${ACTIONS[action].label}…`,
           icon: ACTIONS[action].icon,
           danger: ACTIONS[action].danger,
-          permission: "operate",
+          permission: action === "erase" ? "admin" : "operate",
           disabledReason: reason,
           onAction: () => start.mutateAsync(action),
         }))}

@@ -1,6 +1,6 @@
 // The actions of a batch, its command line, and the requests that follow and apply it.
 import { useQuery, type UseMutationResult, type UseQueryResult } from "@tanstack/react-query";
-import { Ban, Check, type LucideIcon, OctagonX, Pause, Play, RotateCcw, RotateCw } from "lucide-react";
+import { Ban, Check, Eraser, type LucideIcon, OctagonX, Pause, Play, RotateCcw, RotateCw } from "lucide-react";
 import { api, type Schemas } from "../../../api/client";
 import { POLL_MS } from "../../../api/queries";
 import { useAction } from "../../../api/useAction";
@@ -63,6 +63,13 @@ export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; dan
     danger: true,
     effect:
       "Each run ends immediately. Open calls are abandoned and undos do not run, so side effects may need manual cleanup.",
+  },
+  erase: {
+    label: "Erase",
+    icon: Eraser,
+    danger: true,
+    effect:
+      "Each instance that has ended is removed permanently, with its history, output, replies and dead letters. Running instances are not erased.",
   },
 };
 
