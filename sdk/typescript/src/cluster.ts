@@ -24,14 +24,22 @@ export interface ConnectOptions {
   proxy?: string | false | undefined;
   /** How long to keep retrying after a request, or the first connection of a service, has failed. Default: 30,000. */
   retryForMs?: number | undefined;
+  /**
+   * Whether to send a request directly to the node that leads its shard, even if that node is not among `urls`. This
+   * applies if the cluster has several groups and `urls` has the address of a node. Default: `true`.
+   */
+  leaderRouting?: boolean | undefined;
 }
 
 export class Cluster {
   readonly urls: readonly URL[];
   readonly retryForMs: number;
+  readonly namespace: string;
+  readonly leaderRouting: boolean;
   readonly secureContext: tls.SecureContext | undefined;
   /** The proxy of each of `urls` that has one. */
   readonly proxies: ReadonlyMap<URL, URL | undefined>;
+  readonly #proxy: ConnectOptions["proxy"];
   readonly #prefix: string;
   readonly #token: string | undefined;
   readonly #tokenFile: string | undefined;
@@ -41,13 +49,20 @@ export class Cluster {
     const urls = options.urls ?? (options.url ?? (env.TROUPE_URL || "http://127.0.0.1:7070")).split(",");
     if (urls.length === 0) throw new TroupeError("E-setting", "`urls` is empty; list at least one node");
     this.urls = urls.map(parseUrl);
-    this.proxies = new Map(this.urls.map(url => [url, proxyFor(url, options.proxy)]));
+    this.#proxy = options.proxy;
+    this.proxies = new Map(this.urls.map(url => [url, this.proxyOf(url)]));
+    this.leaderRouting = options.leaderRouting ?? true;
     this.retryForMs = atLeast(0, options.retryForMs ?? 30_000, "retryForMs");
     const namespace = options.namespace ?? (env.TROUPE_NAMESPACE || "default");
+    this.namespace = namespace;
     this.#prefix = namespace === "default" ? "/v1" : `/v1/ns/${segment(namespace, "the namespace")}`;
     this.#token = options.token;
     this.#tokenFile = options.tokenFile ?? env.TROUPE_TOKEN_FILE;
     this.secureContext = secureContext(options.authority ?? env.TROUPE_AUTHORITY, options.certificate);
+  }
+
+  proxyOf(url: URL): URL | undefined {
+    return proxyFor(url, this.#proxy);
   }
 
   /** Returns the full path of a route in the namespace. A node's URL can have a path, if it is behind a proxy. */

@@ -15,6 +15,7 @@ from urllib.parse import quote, urlsplit
 from typing_extensions import TypedDict
 
 from troupe._errors import InvalidValue, TroupeError
+from troupe._leaders import Leaders
 
 Urls: TypeAlias = str | Sequence[str] | None
 
@@ -39,6 +40,11 @@ class Options(TypedDict, total=False):
     """A PEM file with CAs to trust in addition to the system's. Default: TROUPE_AUTHORITY."""
     ssl_context: ssl.SSLContext | None
     """Replaces the TLS settings, including `authority`; for example, to present a client certificate."""
+    leader_routing: bool
+    """Whether to send a request directly to the node that leads its shard, even if that node is not in `url`.
+
+    This applies if the cluster has several groups and `url` has the address of a node. Default: `True`.
+    """
 
 
 class Cluster:
@@ -59,6 +65,7 @@ class Cluster:
         self._authority = options.get("authority") or os.environ.get("TROUPE_AUTHORITY")
         self._has_own_tls = options.get("ssl_context") is not None
         self.tls = options.get("ssl_context") or _tls(self.urls, self._authority)
+        self.leaders = Leaders(self.urls, self.namespace) if options.get("leader_routing", True) else None
         self._shortened: tuple[float, float] | None = None
 
     def __getstate__(self) -> dict[str, Any]:
@@ -100,6 +107,11 @@ class Cluster:
         if not (token.isascii() and token.isprintable() and token):
             raise TroupeError("the token must be one line of ASCII characters", code="E-setting")
         return {"Authorization": f"Bearer {token}"}
+
+
+def with_jitter(seconds: float) -> float:
+    """Lengthens a requested delay, so that clients that were refused together do not return together."""
+    return seconds * _random.uniform(1, 1.5)
 
 
 def segment(text: str, name: str) -> str:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from urllib.parse import quote, urlencode
 
 from troupe import _tracing
-from troupe._cluster import Cluster, tls_error
+from troupe._cluster import Cluster, tls_error, with_jitter
 from troupe._errors import (
     NotDelivered,
     OutcomeUnknown,
@@ -23,6 +23,7 @@ from troupe._errors import (
     parse_problem,
     response_error,
 )
+from troupe._leaders import LEADERS
 from troupe._steps import REQUEST_ID, Failure, Operation, Response, Send, Sleep
 from troupe._values import decode
 
@@ -39,6 +40,8 @@ RETRYABLE = {408, 429, 502, 503, 504, 520, 521, 522, 523, 524}
 MESSAGE_WAIT_SECONDS = 60.0
 POLL_SECONDS = 20.0
 EXPECT_REPLY = {"Troupe-Expect-Reply": "true"}
+# Asks a node that makes no progress to refuse the request, because the client has another one to try.
+_FAILOVER = {"Troupe-Failover": "true"}
 _NOT_APPLIED = {"E-disk-full", "E-not-ready", "E-unavailable"}
 # Rejections that precede the check for duplicates, and so reveal nothing about an earlier attempt.
 _INCONCLUSIVE = {
@@ -69,6 +72,8 @@ class Request:
     """A field that a successful response has if it comes from a node."""
     once: bool = False
     """Whether the request must not be repeated once it may have been applied."""
+    instance_key: str | None = None
+    """The key of the instance that the request is for, which determines its shard."""
 
 
 def deadline_after(timeout: float | None) -> float:
@@ -101,6 +106,7 @@ class Exchange:
         self._is_polling = request.wait > 0 and "wait" in request.query
         self._was_cut = False
         self._give_up = deadline
+        self._leader = cluster.leaders.find(request.instance_key) if cluster.leaders else None
 
     def run(self) -> Operation[Response]:
         try:
@@ -121,13 +127,19 @@ class Exchange:
     def _retry(self) -> Operation[Response]:
         failures, warn = 0, math.inf
         while True:
-            url, started = self._cluster.url, time.monotonic()
+            url, started = self._leader or self._cluster.url, time.monotonic()
             result = yield self._attempt(url)
             now = time.monotonic()
             is_cut = self._is_polling and started + _CUT_SECONDS <= now < self._deadline
             error = self._failed(url, result) if isinstance(result, Failure) else self._responded(url, result, is_cut)
             if isinstance(error, Response):
+                self._learn_leaders(error)
                 return error
+            # The other nodes would forward the request to the same overloaded leader.
+            if self._leader and error.code != "E-busy" and self._cluster.leaders:
+                self._cluster.leaders.failed(url)
+                self._leader = None
+                continue
             self._errors[url] = error
             self._cluster.avoid(url)
             if self._request.once and self._may_be_applied:
@@ -146,7 +158,9 @@ class Exchange:
                 raise error
             delay = self._cluster.backoff(failures)
             if error.status == 429 or delay:
-                delay, self._retry_after = max(delay, self._retry_after), 0
+                jittered = with_jitter(self._retry_after)
+                requested = jittered if now + jittered < self._give_up else self._retry_after
+                delay, self._retry_after = max(delay, requested), 0
             if now + delay >= self._give_up:
                 raise self._unavailable(error)
             if now >= warn:
@@ -154,10 +168,18 @@ class Exchange:
                 warn = math.inf
             yield Sleep(delay)
 
+    def _learn_leaders(self, response: Response) -> None:
+        if leaders := self._cluster.leaders:
+            if self._leader:
+                leaders.succeeded(self._leader)
+            if leader_map := response.headers.get(LEADERS):
+                leaders.update(leader_map)
+
     def _attempt(self, url: str) -> Send:
         request = self._request
         remaining = (self._give_up if self._was_cut else self._deadline) - time.monotonic()
-        if (self._was_cut or not (request.wait or self._errors)) and len(self._cluster.urls) > 1:
+        has_alternative = self._leader is not None or len(self._cluster.urls) > 1
+        if (self._was_cut or not (request.wait or self._errors)) and has_alternative:
             # Leave time for another node in case this one hangs.
             remaining /= 2
         if self._errors:
@@ -166,6 +188,11 @@ class Exchange:
         query = {name: value for name, value in request.query.items() if value is not None}
         headers = {**self._cluster.headers(), **_tracing.headers(), **request.headers}
         headers[REQUEST_ID] = secrets.token_hex(12)
+        if self._cluster.leaders:
+            headers[LEADERS] = self._cluster.leaders.version
+        # After the first round, even a node that makes little progress is better than none.
+        if has_alternative and not request.once and len(self._errors) < len(self._cluster.urls):
+            headers.update(_FAILOVER)
         if request.body is not None:
             headers["Content-Type"] = "application/json"
         wait = self._shorten(query, headers) if self._is_polling or self._was_cut else request.wait

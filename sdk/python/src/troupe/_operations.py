@@ -146,6 +146,7 @@ class Operations:
         fields = [b'"%b":%b' % (name.encode(), encode(item, name)) for name, item in values.items() if item is not None]
         query = {"if_exists": None if again else "attach", "deliver": "true" if deliver else None}
         request = _write("POST", f"{to.worker_path()}/instances", query, b"{%b}" % b",".join(fields), key)
+        request.instance_key = to.key
         if deliver:
             request.headers.update(EXPECT_REPLY)
         accepted: wire.Accepted = yield from self._fetch(request, timeout)
@@ -167,13 +168,13 @@ class Operations:
     def send(
         self, to: Address, message: object, wait: str, delivery: Delivery, key: str | None, timeout: float | None
     ) -> Operation[wire.Accepted]:
-        request = _write("POST", to.messages_path(), delivery.query(wait), encode(message, "message"), key)
+        request = _message(to, delivery.query(wait), encode(message, "message"), key)
         return self._send(to, request, timeout)
 
     def submit(
         self, to: Address, message: object, delivery: Delivery, key: str | None, timeout: float | None
     ) -> Operation[str]:
-        request = _write("POST", to.messages_path(), delivery.query("commit"), encode(message, "message"), key)
+        request = _message(to, delivery.query("commit"), encode(message, "message"), key)
         request.headers.update(EXPECT_REPLY)
         return (yield from self._send(to, request, timeout))["message"]
 
@@ -198,7 +199,7 @@ class Operations:
     ) -> Operation[Any]:
         adapter, deadline = adapter_for(result_type), deadline_after(timeout)
         query = {"wait": "reply", "start": None if start else "never"}
-        request = _write("POST", to.messages_path(), query, encode(message, "message"), key)
+        request = _message(to, query, encode(message, "message"), key)
         request.wait = MESSAGE_WAIT_SECONDS
         response = yield from self._exchange(request, deadline)
         if response.status == 200:
@@ -387,6 +388,10 @@ def _encode_decision(decision: Decision) -> bytes:
 
 def _message_path(message_id: str) -> str:
     return f"/messages/{segment(message_id, 'message id')}"
+
+
+def _message(to: Address, query: Mapping[str, object], body: bytes, key: str | None) -> Request:
+    return replace(_write("POST", to.messages_path(), query, body, key), instance_key=to.key)
 
 
 def _write(method: str, path: str, query: Mapping[str, object], body: bytes | None, key: str | None) -> Request:

@@ -7,11 +7,14 @@ import { backoffMs, type Cluster } from "../cluster.js";
 import { OutcomeUnknown, TroupeError, connectionError, parseProblem, responseError } from "../errors.js";
 import { traceHeaders } from "../tracing.js";
 import { Connections, read, type Attempt } from "./http.js";
+import { LEADERS, Leaders } from "./leaders.js";
 import { WaitLimit } from "./wait-limit.js";
 
 /** How long a node may take to respond, in addition to the time for which the request asks it to wait. */
 const RESPONSE_MS = 15_000;
 const REQUEST_ID = "troupe-request-id";
+/** Asks a node that makes no progress to refuse the request, because the client has another one to try. */
+const FAILOVER = { "troupe-failover": "true" };
 /** A request that fails sooner was refused, not cut off by a timeout. */
 const CUT_MS = 100;
 /** The statuses from 520 are those of content delivery networks. */
@@ -32,6 +35,8 @@ export interface WriteOptions extends ReadOptions {
 export interface Request extends WriteOptions {
   method: "GET" | "POST" | "DELETE";
   route: string;
+  /** The key of the instance that the request is for, which determines its shard. */
+  instanceKey?: string | undefined;
   query?: Record<string, string | number | boolean | null | undefined>;
   body?: string;
   headers?: Record<string, string>;
@@ -79,6 +84,7 @@ export function keyed({ idempotencyKey = randomUUID(), signal }: WriteOptions): 
 export class Transport {
   readonly #cluster: Cluster;
   readonly #connections: Connections;
+  readonly #leaders: Leaders;
   readonly #closing = new AbortController();
   readonly #waitLimit = new WaitLimit();
   /** The index of the node that requests try first. */
@@ -87,6 +93,7 @@ export class Transport {
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     this.#connections = new Connections(cluster);
+    this.#leaders = new Leaders(cluster);
   }
 
   /** Sends a request whose response is JSON. */
@@ -117,7 +124,7 @@ export class Transport {
 
   async #retry<Value>(request: Request, accept: Accept<Value>): Promise<Value> {
     const { urls, retryForMs } = this.#cluster;
-    const headers: Record<string, string> = { ...traceHeaders() };
+    const headers: Record<string, string> = { ...traceHeaders(), ...this.#leaders.headers() };
     if (request.idempotencyKey) headers["idempotency-key"] = request.idempotencyKey;
     if (request.body !== undefined) headers["content-type"] = "application/json";
     const first = this.#preferred;
@@ -125,17 +132,23 @@ export class Transport {
     let deadline: number | undefined;
     let round: Failure[] = [];
     let isProbe = false;
+    let leader = this.#leaders.find(request.instanceKey);
+    let count = 0;
+    let pauses = 0;
     try {
-      for (let count = 0; ; count++) {
+      for (;;) {
         this.#throwIfStopped(request);
         const index = (first + count) % urls.length;
         const started = now();
         const wasProbe: boolean = isProbe;
         const form = isProbe ? { ...request, headers: {}, ...request.probe, waitMs: 0 } : this.#shortened(request);
-        const attempt = this.#prepare(urls[index] as URL, form, headers);
+        const attempt = this.#prepare(leader ?? (urls[index] as URL), form, headers);
+        // After the first round, even a node that makes little progress is better than none.
+        if (!request.once && (leader || (urls.length > 1 && count < urls.length))) Object.assign(attempt.headers, FAILOVER);
         let outcome = await this.#attempt(attempt, (response, url) => accept(response, url, isProbe));
         if (!(outcome instanceof Failure)) {
-          this.#preferred = index;
+          if (leader) this.#leaders.succeeded(leader);
+          else this.#preferred = index;
           return outcome;
         }
         if (request.probe && !isProbe && attempt.sent && isCut(outcome, now() - started) && !request.signal?.aborted) {
@@ -147,16 +160,28 @@ export class Transport {
         maybeApplied ||= outcome.maybeApplied && request.method !== "GET";
         if (outcome.retry === "never" || (request.once && maybeApplied)) throw outcome.error;
         this.#throwIfStopped(request);
-        if (this.#preferred === index) this.#preferred = (index + 1) % urls.length;
         deadline ??= now() + retryForMs;
-        if (round.push(outcome) < urls.length) continue;
+        // The other nodes would forward the request to the same overloaded leader.
+        const isOverload = outcome.error.code === "E-busy";
+        if (leader && !isOverload) {
+          this.#leaders.failed(leader);
+          leader = undefined;
+          continue;
+        }
+        if (!leader) {
+          if (this.#preferred === index) this.#preferred = (index + 1) % urls.length;
+          count++;
+        }
+        if (round.push(outcome) < urls.length && !isOverload) continue;
 
         const remainingMs = deadline - now();
         const requestedMs = Math.max(...round.map(failure => failure.retryAfterMs));
         // However short the time for retries, a cut wait gets one probe.
         const isLate = remainingMs <= requestedMs && wasProbe === isProbe;
         if (isLate || round.every(failure => failure.retry === "elsewhere")) throw summarize(round);
-        await this.#pause(Math.min(Math.max(requestedMs, backoffMs(count / urls.length)), remainingMs), request);
+        // Clients that were refused together must not return together.
+        const delayMs = Math.max(requestedMs * (1 + Math.random() / 2), backoffMs(pauses++));
+        await this.#pause(Math.min(delayMs, remainingMs), request);
         round = [];
       }
     } catch (error) {
@@ -197,6 +222,8 @@ export class Transport {
         response.destroy();
         throw new Error("the response belongs to another request");
       }
+      const leaderMap = response.headers[LEADERS];
+      if (typeof leaderMap === "string") void this.#leaders.update(leaderMap);
       const status = response.statusCode ?? 0;
       if (status >= 200 && status < 300) return await accept(response, attempt.url);
       return rejection(attempt, response, await readAll(response));

@@ -111,6 +111,7 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
     const { body } = await this.#transport.json<Receipt>({
       method: "POST",
       route: `/workers/${segment(this.name, "the worker's name")}/instances`,
+      instanceKey: this.key,
       query: { if_exists: again ? undefined : "attach", deliver: deliver || undefined },
       headers: deliver ? EXPECT_REPLY : {},
       body: `{${json.join()}}`,
@@ -229,7 +230,8 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
     const query = { wait: "commit", start: options.existing ? "never" : undefined, ...delay };
     const commit = { query, headers: wait === "reply" ? EXPECT_REPLY : {} };
     const body = encode(message, `the message to ${this.#address}`);
-    const request = { method: "POST", route: `${this.#route}/messages`, body, ...keyed(options) } as const;
+    const route = `${this.#route}/messages`;
+    const request = { method: "POST", route, instanceKey: this.key, body, ...keyed(options) } as const;
     if (wait === "commit" || delay) return { ...request, ...commit };
     return { ...request, query: { ...query, wait }, waitMs: WAIT_MS, shorten: "header", probe: commit };
   }
