@@ -40,7 +40,10 @@ def test_messages_and_starts_go_to_the_leader_of_their_key_or_key_group(cluster)
     assert known.requests[-1].headers["Troupe-Leaders"] == "v1"
 
 
-@pytest.mark.parametrize("failure", [DROP, problem(503, "E-unavailable")])
+@pytest.mark.parametrize(
+    "failure",
+    [DROP, problem(503, "E-unavailable"), problem(429, "E-busy"), problem(401, "E-unknown-client"), (404, b"<html>")],
+)
 def test_a_leader_that_fails_is_left_out_and_the_request_falls_back_with_its_key(cluster, failure):
     client, leader, known = cluster(failure)
     client.worker("A", "a").send(1)
@@ -50,7 +53,7 @@ def test_a_leader_that_fails_is_left_out_and_the_request_falls_back_with_its_key
 
 
 def test_an_overloaded_leader_gets_the_retry_itself(cluster):
-    client, leader, known = cluster(problem(429, "E-busy"), ACCEPTED)
+    client, leader, known = cluster((429, {"code": "E-busy", "detail": "E-overloaded: too many requests"}), ACCEPTED)
     client.worker("A", "a").send(1)
     assert (len(leader.requests), len(known.requests)) == (2, 1)
 

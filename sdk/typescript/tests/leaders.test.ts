@@ -7,6 +7,7 @@ import { eventually, hangUp, json, mockHttp, problem, type Responder } from "./s
 
 const receipt = { message: "m", trace: "t", instance: "A/a", run: "r" };
 const accepted = json(202, receipt);
+const OVERLOAD = { code: "E-busy", detail: "E-overloaded: shard 0 gets more requests than it can process" };
 /** The nodes hash the key `a` of the default namespace to 8079261290825051519. */
 const SHARD_OF_A = 51_519;
 
@@ -40,7 +41,7 @@ test("messages and starts go to the leader of their key or key group", async t =
 });
 
 test("a leader that fails is left out, and the request falls back with its key", async t => {
-  for (const failure of [hangUp, problem(503, "E-unavailable")]) {
+  for (const failure of [hangUp, problem(503, "E-unavailable"), problem(429, "E-busy"), problem(401, "E-unknown-client")]) {
     const nodes = await cluster(t, [accepted, failure], { retryForMs: 0 });
     const { client, leader, known } = nodes;
     await untilRouted(nodes);
@@ -52,7 +53,7 @@ test("a leader that fails is left out, and the request falls back with its key",
 });
 
 test("an overloaded leader gets the retry itself", async t => {
-  const nodes = await cluster(t, [accepted, problem(429, "E-busy"), accepted]);
+  const nodes = await cluster(t, [accepted, json(429, OVERLOAD), accepted]);
   await untilRouted(nodes);
   const forwarded = nodes.known.requests.length;
   await nodes.client.worker("A", "a").send({});
@@ -67,7 +68,7 @@ test("a client behind a load balancer, or with `leaderRouting: false`, uses only
 });
 
 test("an overloaded cluster is not asked again before its Retry-After", async t => {
-  const busy = await mockHttp(t, problem(429, "E-busy", { "retry-after": "3600" }));
+  const busy = await mockHttp(t, json(429, OVERLOAD, { "retry-after": "3600" }));
   const other = await mockHttp(t, accepted);
   await assert.rejects(connect({ urls: [busy.url, other.url] }).worker("A", 1).send({}), { code: "E-busy" });
   assert.equal(other.requests.length, 0);

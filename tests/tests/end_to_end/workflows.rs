@@ -9,6 +9,7 @@ use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
+mod availability;
 mod backoffs;
 mod bulk;
 mod callers;

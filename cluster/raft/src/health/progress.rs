@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use cluster::SystemState;
 use transport::{BusState, ShardId};
+use vm::Semantics;
 
 use super::stalls::{Stall, Stalls, Stopwatch, TICK};
 use crate::heartbeat::ReportTrigger;
@@ -27,6 +28,8 @@ const STUCK_AFTER: Duration = Duration::from_secs(20);
 const BETTER_FACTOR: u32 = 4;
 /// How long a loss of contact must last. Reports from before a restart or a reconnection are outdated by then.
 const CONTACT_GRACE: Duration = Duration::from_secs(1);
+/// The version with which releases have begun to report their stalls.
+const REPORTS_STALLS: Semantics = Semantics::new(7);
 
 struct Monitor {
     router: Arc<Router>,
@@ -85,6 +88,20 @@ fn log_transition(before: Condition, now: Condition) {
     }
 }
 
+/// Returns whether `others` are a majority of the cluster, or of each group of which `local` has a replica.
+fn can_take_over(state: &SystemState, local: NodeId, others: &BTreeSet<NodeId>) -> bool {
+    let groups = state.groups.values().map(|group| &group.replicas);
+    let mut own = groups
+        .filter(|replicas| replicas.contains(&transport::NodeId(local)))
+        .peekable();
+    2 * others.len() > state.members.len()
+        || own.peek().is_some()
+            && own.all(|replicas| {
+                let able = replicas.iter().filter(|node| others.contains(&node.0));
+                2 * able.count() > replicas.len()
+            })
+}
+
 impl Monitor {
     fn tick(&mut self) -> Fitness {
         let state = Arc::clone(&self.router.states.borrow());
@@ -129,11 +146,15 @@ impl Monitor {
                 Condition::Healthy
             };
         };
-        let better = peers.iter().filter(|node| {
-            let theirs = Duration::from_millis(router.board.progress(**node).stall_ms);
-            theirs < STALL_MAX && theirs * BETTER_FACTOR < length
+        let better = peers.into_iter().filter(|node| {
+            let theirs = Duration::from_millis(router.board.progress(*node).stall_ms);
+            // An earlier release reports no stalls, so it would always seem healthy.
+            let member = state.members.get(&transport::NodeId(*node));
+            member.is_some_and(|it| it.semantics.latest >= REPORTS_STALLS)
+                && theirs < STALL_MAX
+                && theirs * BETTER_FACTOR < length
         });
-        if 2 * better.count() > members {
+        if can_take_over(state, router.endpoint.local, &better.collect()) {
             Condition::Withdrawn(cause)
         } else if length >= STUCK_AFTER {
             Condition::Stuck(cause)

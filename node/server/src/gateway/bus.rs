@@ -3,13 +3,17 @@
 //! All nodes subscribe in one queue group, so exactly one gateway handles each request.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::codes;
 use cluster_raft::rpc::subscribe_with_retry;
 use futures::StreamExt;
 use serde_json::json;
+use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
-use transport::{Address, BusError, BusMessage, Headers, Route, SubscribeOptions};
+use tokio::time::Instant;
+use transport::{Address, BusError, BusMessage, Headers, Route, Subject, SubscribeOptions};
 
 use super::{Delivery, Gateway, GatewayError, SendCall, Wait};
 
@@ -22,25 +26,56 @@ const STATUS: &str = "Troupe-Status";
 /// The queue group shared by all gateways of a cluster.
 const QUEUE_GROUP: &str = "doors";
 
+/// The memory for messages without a reply subject that wait for the end of an overload, and the least that one takes.
+const HELD_BYTES_MAX: usize = 64 << 20;
+const HELD_BYTES_MIN: usize = 2 << 10;
+/// How long such a message is retried.
+const HOLD_TIME: Duration = Duration::from_secs(600);
+
 /// Serves requests from the bus until the node stops.
 pub async fn serve_bus(gateway: &Arc<Gateway>) -> Result<JoinHandle<()>, BusError> {
     let gateway = Arc::clone(gateway);
     let pattern = gateway.groups.subjects().all_workers();
     let options = SubscribeOptions::default().queue_group(QUEUE_GROUP);
     let mut requests = subscribe_with_retry(&*gateway.bus, pattern, options).await?;
+    let held_bytes = Arc::new(Semaphore::new(HELD_BYTES_MAX));
     Ok(tokio::spawn(async move {
         while let Some(message) = requests.next().await {
-            let gateway = Arc::clone(&gateway);
-            tokio::spawn(async move { response(&gateway, &message).await });
+            let (gateway, held_bytes) = (Arc::clone(&gateway), Arc::clone(&held_bytes));
+            tokio::spawn(async move {
+                match &message.reply {
+                    Some(reply) => respond(&gateway, &message, reply).await,
+                    None => deliver(&gateway, &message, &held_bytes).await,
+                }
+            });
         }
     }))
 }
 
-async fn response(gateway: &Gateway, message: &BusMessage) {
+/// Admits a message whose publisher would not learn of a rejection, and so cannot back off and send it again.
+async fn deliver(gateway: &Gateway, message: &BusMessage, held_bytes: &Semaphore) {
+    let deadline = Instant::now() + HOLD_TIME;
+    let bytes = u32::try_from(message.payload.len() + HELD_BYTES_MIN).unwrap_or(u32::MAX);
+    let mut permit = None;
+    while let Err(error) = admit(gateway, message).await {
+        let problem = error.problem();
+        let is_overload = [codes::BUSY, codes::DISK_BEHIND].contains(&problem.code.as_str());
+        if is_overload && permit.is_none() {
+            permit = held_bytes.try_acquire_many(bytes).ok();
+        }
+        if !is_overload || permit.is_none() || Instant::now() > deadline {
+            tracing::warn!(subject = %message.subject, code = problem.code, "a message without a reply subject has failed");
+            return;
+        }
+        let delay_ms = error.retry_after_ms().unwrap_or(0).max(100);
+        tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+    }
+}
+
+async fn respond(gateway: &Gateway, message: &BusMessage, reply: &Subject) {
     // The bus authorizes a request's subject but not its reply subject. Responding on a cluster subject would let the
     // client use this node's permissions to reach a worker or service.
-    if let Some(reply) = &message.reply
-        && let Ok(route) = gateway.groups.subjects().parse(reply.as_str())
+    if let Ok(route) = gateway.groups.subjects().parse(reply.as_str())
         && !matches!(route, Route::Answer { .. })
     {
         tracing::warn!(target: "audit", subject = %message.subject, %reply, "audit: refused, because the reply subject belongs to the cluster");
@@ -54,14 +89,12 @@ async fn response(gateway: &Gateway, message: &BusMessage) {
             (status, serde_json::to_value(problem).unwrap_or_default())
         }
     };
-    if message.reply.is_some() {
-        let payload = Bytes::from(body.to_string());
-        let mut headers = Headers::new();
-        let result = headers.set(STATUS, status.to_string());
-        result.expect("a number is a valid header value");
-        // Ignore a failure: a client that gets no response can retry with the same idempotency key.
-        let _ = gateway.bus.respond(message, headers, payload).await;
-    }
+    let payload = Bytes::from(body.to_string());
+    let mut headers = Headers::new();
+    let result = headers.set(STATUS, status.to_string());
+    result.expect("a number is a valid header value");
+    // Ignore a failure: a client that gets no response can retry with the same idempotency key.
+    let _ = gateway.bus.respond(message, headers, payload).await;
 }
 
 async fn admit(

@@ -18,7 +18,7 @@ use transport::{Address, Namespace};
 use vm::Semantics;
 
 use super::checkpoint::{Checkpoints, Progress, is_running, unless_cancelled};
-use super::selection::{self, Selected};
+use super::selection::{self, Purpose, Selected};
 use super::{CONCURRENT, Jobs, is_transient, view};
 use crate::gateway::{GatewayError, GroupDecision, ResumePlans};
 use crate::inspection::Inspection;
@@ -37,6 +37,20 @@ pub(super) struct Request {
     dry_run: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     decision: Option<GroupDecision>,
+}
+
+fn purpose_of(action: BatchAction, decision: Option<&GroupDecision>) -> Purpose {
+    match (action, decision) {
+        (_, Some(_)) => Purpose::Decision,
+        (BatchAction::Erase, None) => Purpose::Erasure,
+        (_, None) => Purpose::Other,
+    }
+}
+
+impl Request {
+    fn purpose(&self) -> Purpose {
+        purpose_of(self.action, self.decision.as_ref())
+    }
 }
 
 impl Jobs {
@@ -60,7 +74,7 @@ impl Jobs {
             return Err(self.gateway.upgrade_in_progress());
         }
         let decision = self.decision_of(&start)?;
-        let is_for_decision = decision.is_some();
+        let purpose = purpose_of(start.action, decision.as_ref());
         let (filter, selection) = match (start.filter, start.instances.is_empty(), start.selection)
         {
             (Some(filter), true, None) => {
@@ -74,10 +88,10 @@ impl Jobs {
                 (Some(filter), None)
             }
             (None, false, None) => {
-                let listed = self.select_listed(namespace, &start.instances, is_for_decision);
+                let listed = self.select_listed(namespace, &start.instances, purpose);
                 (None, Some(listed.await?))
             }
-            (None, true, Some(id)) => self.selection_of(namespace, &id, is_for_decision).await?,
+            (None, true, Some(id)) => self.selection_of(namespace, &id, purpose).await?,
             _ => {
                 let detail = "a batch needs exactly one of `filter`, `instances` and `selection`";
                 return Err(GatewayError::BadRequest(detail.to_owned()));
@@ -97,15 +111,18 @@ impl Jobs {
         &self,
         namespace: &Namespace,
         id: &str,
-        is_for_decision: bool,
+        purpose: Purpose,
     ) -> Result<(Option<InstanceFilter>, Option<Bytes>), GatewayError> {
         let job = self.find_selected(namespace, id).await?;
         match super::Request::of(&job) {
-            Some(super::Request::Batch(request))
-                if request.decision.is_some() != is_for_decision =>
-            {
+            Some(super::Request::Batch(request)) if request.purpose() != purpose => {
+                let what = if [request.purpose(), purpose].contains(&Purpose::Decision) {
+                    "have a decision"
+                } else {
+                    "be an erasure"
+                };
                 Err(GatewayError::BadRequest(format!(
-                    "either both the batch and its dry run `{id}` must have a decision, or neither"
+                    "either both the batch and its dry run `{id}` must {what}, or neither"
                 )))
             }
             Some(super::Request::Batch(request))
@@ -152,11 +169,7 @@ impl Jobs {
             Some(selection) => selection.clone(),
             None => {
                 let filter = request.filter.clone().unwrap_or_default();
-                let selecting = self.select(
-                    &job.definition.namespace,
-                    &filter,
-                    request.decision.is_some(),
-                );
+                let selecting = self.select(&job.definition.namespace, &filter, request.purpose());
                 match unless_cancelled(&self.gateway, job, selecting).await {
                     Some(selection) => selection?,
                     None => return Ok(()),

@@ -36,10 +36,28 @@ pub(super) struct Progress {
     pub(super) repeated_calls: std::collections::BTreeMap<String, u64>,
     pub(super) migrated: Vec<MigratedView>,
     pub(super) error: Option<String>,
-    /// The instances that were erased since the last checkpoint, one for each revision. The node that runs the job may
-    /// still hold their data.
+    /// The erasures since the last checkpoint, one for each revision. The node that runs the job may still hold their
+    /// data.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) erased: Vec<String>,
+    pub(super) erased: Vec<Erasure>,
+}
+
+/// The instances that one erasure has removed, as `NAME/KEY`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Erasure {
+    Instance(String),
+    /// Stored since semantics version 7.
+    Batch(Vec<String>),
+}
+
+impl Erasure {
+    pub(super) fn instances(&self) -> &[String] {
+        match self {
+            Erasure::Instance(instance) => std::slice::from_ref(instance),
+            Erasure::Batch(instances) => instances,
+        }
+    }
 }
 
 /// A set of positions in a selection, as a bitmap, which keeps checkpoints small.
@@ -178,7 +196,8 @@ impl<'a> Checkpoints<'a> {
         if added.len() as u64 != job.revision - revision {
             return false;
         }
-        self.erased.extend_from_slice(added);
+        let instances = added.iter().flat_map(Erasure::instances);
+        self.erased.extend(instances.cloned());
         (self.revision, self.erased_stored) = (job.revision, erased.len());
         true
     }

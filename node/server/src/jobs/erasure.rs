@@ -10,7 +10,7 @@ use cluster::system::{Job, JobRedaction, JobStatus, SystemCommand};
 use transport::{Address, Namespace};
 use vm::Semantics;
 
-use super::checkpoint::{ERASED, Progress, encode};
+use super::checkpoint::{ERASED, Erasure, Progress, encode};
 use super::selection::{self, plain};
 use super::{Jobs, Request};
 use crate::gateway::GatewayError;
@@ -34,7 +34,7 @@ impl Jobs {
         self.erase_all(target.namespace(), &instances, None).await
     }
 
-    /// Like [`Jobs::erase`], for many instances. `eraser` is the batch that has erased them, which has read none of their data.
+    /// Like [`Jobs::erase`], for many instances. `eraser` is the batch that has erased them.
     pub(super) async fn erase_all(
         &self,
         namespace: &Namespace,
@@ -72,9 +72,9 @@ impl Jobs {
             match (found, is_supported) {
                 (true, false) => return Err(self.gateway.upgrade_in_progress()),
                 (false, _) if !(is_active && is_supported) => return Ok(false),
-                _ if is_active => progress
-                    .erased
-                    .extend(instances.iter().map(|it| (*it).to_owned())),
+                // The eraser has read none of the data, but must recognize the new revision as that of an erasure.
+                _ if is_eraser => progress.erased.push(Erasure::Batch(Vec::new())),
+                _ if is_active => progress.erased.push(erasure_of(instances)),
                 _ => {}
             }
             let command = SystemCommand::RedactJob(JobRedaction {
@@ -110,6 +110,14 @@ fn may_report(job: &Job, now_ms: u64) -> bool {
         JobStatus::Running => true,
         JobStatus::Cancelled => job.ended_ms.is_some_and(is_recent),
         JobStatus::Completed | JobStatus::Failed => false,
+    }
+}
+
+fn erasure_of(instances: &BTreeSet<&str>) -> Erasure {
+    let all: Vec<String> = instances.iter().map(|it| (*it).to_owned()).collect();
+    match <[String; 1]>::try_from(all) {
+        Ok([instance]) => Erasure::Instance(instance),
+        Err(all) => Erasure::Batch(all),
     }
 }
 

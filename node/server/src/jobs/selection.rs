@@ -8,7 +8,7 @@ use cluster::command::Suspension;
 use cluster::query::InstanceView;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use transport::{Address, Namespace};
+use transport::{Address, Namespace, RunId};
 
 use super::checkpoint::encode;
 use super::{CONCURRENT, Jobs};
@@ -26,21 +26,39 @@ pub(super) enum Selected {
     Instance(String),
     /// For a decision. Stored since semantics version 7.
     Suspended(String, Suspension),
+    /// For an erasure, which must spare a later run with the same key. Stored since semantics version 7.
+    Run {
+        instance: String,
+        run: RunId,
+    },
+}
+
+/// What a selection is for, which determines what it records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Decision,
+    Erasure,
+    Other,
 }
 
 impl Selected {
     pub(super) fn instance(&self) -> &str {
         match self {
-            Selected::Instance(instance) | Selected::Suspended(instance, _) => instance,
+            Selected::Instance(instance)
+            | Selected::Suspended(instance, _)
+            | Selected::Run { instance, .. } => instance,
         }
     }
 
-    fn of(view: &InstanceView, is_for_decision: bool) -> Option<Selected> {
+    fn of(view: &InstanceView, purpose: Purpose) -> Option<Selected> {
         let instance = plain(&view.address);
-        Some(if is_for_decision {
-            Selected::Suspended(instance, undecided_suspension(view)?)
-        } else {
-            Selected::Instance(instance)
+        Some(match purpose {
+            Purpose::Decision => Selected::Suspended(instance, undecided_suspension(view)?),
+            Purpose::Erasure => Selected::Run {
+                instance,
+                run: view.run,
+            },
+            Purpose::Other => Selected::Instance(instance),
         })
     }
 }
@@ -51,7 +69,7 @@ impl Jobs {
         &self,
         namespace: &Namespace,
         filter: &InstanceFilter,
-        is_for_decision: bool,
+        purpose: Purpose,
     ) -> Result<Bytes, GatewayError> {
         let mut selected = BTreeMap::new();
         let mut cursor = None;
@@ -60,9 +78,7 @@ impl Jobs {
                 .gateway
                 .find_instances(namespace, filter, cursor.as_deref())
                 .await?;
-            let items = page
-                .iter()
-                .filter_map(|view| Selected::of(view, is_for_decision));
+            let items = page.iter().filter_map(|view| Selected::of(view, purpose));
             selected.extend(items.map(|item| (item.instance().to_owned(), item)));
             cursor = next;
             if cursor.is_none() || selected.len() > SELECTED_MAX {
@@ -85,7 +101,7 @@ impl Jobs {
         &self,
         namespace: &Namespace,
         instances: &[String],
-        is_for_decision: bool,
+        purpose: Purpose,
     ) -> Result<Bytes, GatewayError> {
         if instances.len() > LISTED_MAX {
             let detail =
@@ -103,7 +119,7 @@ impl Jobs {
             .iter()
             .map(parse)
             .collect::<Result<_, GatewayError>>()?;
-        if !is_for_decision {
+        if purpose != Purpose::Decision {
             return Ok(encode(&instances));
         }
         let reads = stream::iter(instances).map(|instance| async move {
@@ -112,7 +128,7 @@ impl Jobs {
                 .gateway
                 .latest_run(&target, Consistency::Linearisable)
                 .await?;
-            Ok::<_, GatewayError>(view.and_then(|view| Selected::of(&view, is_for_decision)))
+            Ok::<_, GatewayError>(view.and_then(|view| Selected::of(&view, purpose)))
         });
         let found: Vec<Option<Selected>> = reads.buffered(CONCURRENT).try_collect().await?;
         Ok(encode(&Vec::from_iter(found.into_iter().flatten())))

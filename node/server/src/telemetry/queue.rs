@@ -29,6 +29,8 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// How long one batch is retried.
 const RETRY_TIME: Duration = Duration::from_secs(60);
+/// The longest pause that a collector can ask for.
+const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// How long a stalled collector may delay the end of the node.
 const CLOSE_WAIT: Duration = Duration::from_secs(5);
 
@@ -209,8 +211,9 @@ impl<E: Encoder> Exporter<E> {
                     E::SIGNAL
                 );
             }
-            let delay = failure.retry_after?.max(jittered(backoff));
-            if delay > deadline.saturating_duration_since(Instant::now()) || *closing.borrow() {
+            // Giving up instead of waiting would send the next batch to a collector that has asked for a pause.
+            let delay = failure.retry_after?.clamp(jittered(backoff), PAUSE_MAX);
+            if Instant::now() >= deadline || *closing.borrow() {
                 return None;
             }
             let _ = timeout(delay, closing.changed()).await;

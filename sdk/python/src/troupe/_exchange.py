@@ -136,7 +136,7 @@ class Exchange:
                 self._learn_leaders(error)
                 return error
             # The other nodes would forward the request to the same overloaded leader.
-            if self._leader and error.code != "E-busy" and self._cluster.leaders:
+            if self._leader and "E-overloaded" not in error.message and self._cluster.leaders:
                 self._cluster.leaders.failed(url)
                 self._leader = None
                 continue
@@ -179,7 +179,7 @@ class Exchange:
         request = self._request
         remaining = (self._give_up if self._was_cut else self._deadline) - time.monotonic()
         has_alternative = self._leader is not None or len(self._cluster.urls) > 1
-        if (self._was_cut or not (request.wait or self._errors)) and has_alternative:
+        if (self._leader or self._was_cut or not (request.wait or self._errors)) and has_alternative:
             # Leave time for another node in case this one hangs.
             remaining /= 2
         if self._errors:
@@ -236,7 +236,9 @@ class Exchange:
         )
         if self._request.method != "GET":
             self._may_be_applied |= is_lost or (status >= 500 and error.code not in _NOT_APPLIED)
-        if status not in RETRYABLE and not is_lost:
+        # The address in an outdated map can belong to another server by now.
+        is_stranger = self._leader is not None and (status in (401, 403) or parse_problem(response.body) is None)
+        if status not in RETRYABLE and not is_lost and not is_stranger:
             raise error
         after = response.headers.get("retry-after", "")
         self._retry_after = int(after) if after.isdecimal() else 0

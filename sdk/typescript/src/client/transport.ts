@@ -156,13 +156,15 @@ export class Transport {
           outcome = new Failure(outcome.error, "later", true);
           isProbe = true;
         }
+        // The address in an outdated map can belong to another cluster by now.
+        if (leader && [401, 403].includes(outcome.error.status ?? 0)) outcome = new Failure(outcome.error, "elsewhere", false);
         if (outcome.retry === "never" && !outcome.maybeApplied && isVerdict(outcome.error)) maybeApplied = false;
         maybeApplied ||= outcome.maybeApplied && request.method !== "GET";
         if (outcome.retry === "never" || (request.once && maybeApplied)) throw outcome.error;
         this.#throwIfStopped(request);
         deadline ??= now() + retryForMs;
         // The other nodes would forward the request to the same overloaded leader.
-        const isOverload = outcome.error.code === "E-busy";
+        const isOverload = outcome.error.code === "E-busy" && outcome.error.message.includes("E-overloaded");
         if (leader && !isOverload) {
           this.#leaders.failed(leader);
           leader = undefined;

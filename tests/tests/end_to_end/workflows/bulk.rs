@@ -131,3 +131,31 @@ fn text_is_escaped_for_people_and_exact_for_programs() {
     let view = shop.troupe("get Loud/a|b -o json").json();
     assert_eq!(view["error"]["message"], "Error: \x1b[31m50%\rdone");
 }
+
+#[test]
+fn a_batch_erases_only_the_ended_runs_that_it_has_selected() {
+    let shop = Shop::with_options(SOURCE, &Options::default());
+    let node = shop.0.any().http();
+    let run_and_kill = |key: &str| {
+        assert_eq!(shop.call(&format!("Count/{key} add 1")), 1);
+        shop.troupe(&format!("kill Count/{key}")).expect_code(0);
+    };
+    run_and_kill("ended");
+    run_and_kill("again");
+    assert_eq!(shop.call("Count/running add 1"), 1);
+    let preview = shop.troupe("batch erase --worker Count --dry-run -o json");
+    run_and_kill("again");
+
+    let request = json!({ "action": "erase", "selection": preview.json()["id"] });
+    let started = node.post("/v1/batches", &request).expect(202).body;
+    let path = format!("/v1/batches/{}", started["id"].as_str().unwrap());
+    let batch = until("the batch", TIMEOUT, || {
+        Some(node.get(&path).expect(200).body).filter(|batch| batch["status"] != "running")
+    });
+    let counts = ["succeeded", "skipped", "failed"].map(|name| batch[name].as_u64());
+    assert_eq!(counts, [Some(1); 3], "{batch}");
+    for (key, status) in [("ended", 404), ("again", 200), ("running", 200)] {
+        let path = format!("/v1/workers/Count/instances/{key}");
+        node.get(&path).expect(status);
+    }
+}

@@ -41,7 +41,10 @@ impl Workers {
             return Ok(lease.is_current(&request));
         }
         let for_ms = lease.until_ms.saturating_sub(self.routing.records.now_ms);
-        self.mark_accepted(request, for_ms)?;
+        // The service may not have the request yet, so its sender's next one keeps waiting.
+        let service = request.message.to.without_key();
+        self.suspend_retries(request, for_ms)?;
+        self.send_ready(&service)?;
         Ok(true)
     }
 

@@ -86,6 +86,21 @@ impl Workers {
         request: RequestRecord,
         for_ms: u64,
     ) -> Result<(), ShardError> {
+        let message = request.message.clone();
+        let service = message.to.without_key();
+        if !matches!(request.state, RequestState::Accepted(_)) {
+            self.widen(&service);
+        }
+        self.suspend_retries(request, for_ms)?;
+        self.release_sender(&message)?;
+        self.send_ready(&service)
+    }
+
+    pub(super) fn suspend_retries(
+        &mut self,
+        request: RequestRecord,
+        for_ms: u64,
+    ) -> Result<(), ShardError> {
         let until_ms = self.routing.records.now_ms.saturating_add(for_ms);
         // Accepted work extends the request's expiry, unless the call has its own timeout.
         let expires_ms = if has_own_timeout(&request.message) {
@@ -94,17 +109,11 @@ impl Workers {
             until_ms.saturating_add(self.routing.records.limits.service_time_to_live_ms)
         };
         let due_ms = until_ms.min(expires_ms);
-        if !matches!(request.state, RequestState::Accepted(_)) {
-            self.widen(&request.message.to.without_key());
-        }
-        let message = request.message.clone();
         let request = RequestRecord {
             expires_ms,
             ..request
         };
-        self.delay_request(request, RequestState::Accepted(due_ms), due_ms)?;
-        self.release_sender(&message)?;
-        self.send_ready(&message.to.without_key())
+        self.delay_request(request, RequestState::Accepted(due_ms), due_ms)
     }
 
     /// Handles an error that the service has reported.

@@ -6,7 +6,6 @@ use api::{
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use transport::Namespace;
 
@@ -81,17 +80,17 @@ pub(in crate::http) async fn start_batch(
     path: PathParameters,
     caller: Caller,
     body: Body,
-) -> Result<Response, GatewayError> {
-    let namespace = Namespace::new(path.namespace())?;
+) -> axum::response::Result<(StatusCode, Json<BatchView>)> {
+    let namespace = Namespace::new(path.namespace()).map_err(GatewayError::from)?;
     let start: StartBatch = body.json()?;
     if start.action == BatchAction::Erase
         && let Err(problem) = caller.require_admin(&namespace)
     {
-        return Ok(problems::response(&problem));
+        return Err(problems::response(&problem).into());
     }
     let jobs = context.jobs()?;
     let started = jobs.start_batch(&namespace, start, caller.name()).await?;
-    Ok((StatusCode::ACCEPTED, Json(started)).into_response())
+    Ok((StatusCode::ACCEPTED, Json(started)))
 }
 
 pub(in crate::http) async fn list_batches(

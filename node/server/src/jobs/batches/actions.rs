@@ -30,6 +30,26 @@ fn asks_for_failed_runs(request: &Request) -> bool {
 }
 
 impl Jobs {
+    /// Returns whether there was something to erase.
+    async fn erase_selected(
+        &self,
+        target: &Address,
+        selected: &Selected,
+    ) -> Result<bool, GatewayError> {
+        if let Selected::Run { run, .. } = selected {
+            let latest = self.gateway.latest_run(target, Consistency::Linearisable);
+            // Without a run, an interrupted erasure may have left dead letters.
+            if latest.await?.is_some_and(|latest| latest.run != *run) {
+                return Ok(false);
+            }
+        }
+        let administration = Administration::new(Arc::clone(&self.gateway));
+        match administration.erase(target, false).await {
+            Err(unknown) if unknown.problem().status == 404 => Ok(false),
+            result => result.map(|_| true),
+        }
+    }
+
     pub(super) async fn act(
         &self,
         job: &Job,
@@ -79,13 +99,7 @@ impl Jobs {
                 let inspection = Inspection::new(Arc::clone(&self.gateway));
                 inspection.end_backoffs(&target).await?
             }
-            BatchAction::Erase => {
-                let administration = Administration::new(Arc::clone(&self.gateway));
-                match administration.erase(&target, false).await {
-                    Err(unknown) if unknown.problem().status == 404 => false,
-                    result => result.map(|_| true)?,
-                }
-            }
+            BatchAction::Erase => self.erase_selected(&target, selected).await?,
             BatchAction::Restart => {
                 self.gateway.restart(&target, &delivery).await?;
                 true

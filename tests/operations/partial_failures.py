@@ -1,0 +1,243 @@
+#!/usr/bin/env python3
+"""Takes three nodes under load through faults that end no process, and prints the seconds without service for each.
+
+The faults are hung and slow disks, a lost value file, one-way partitions, a planned restart, a full disk, overload and
+an outage of the trace collector. Clients and services use the TypeScript SDK. Every order must be paid, booked and
+traced exactly once. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
+"""
+
+from __future__ import annotations
+
+import argparse
+import base64
+import contextlib
+import json
+import random
+import socket
+import threading
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from plain_cluster import PlainCluster, SdkProgram, is_ready
+from span_collector import SpanCollector
+from testbed import HOST, Failure, Server, Testbed, main, run, until
+
+HERE = Path(__file__).parent
+OUTAGE_SECONDS_MAX = 5
+FAULT_SECONDS = 10
+HUNG_MS = 10**9
+SLOW_MS = 3000
+NOTICES = 10
+HUGE_RESERVE_MIB = 1 << 30
+OVERLOAD_FACTOR = 5
+OVERLOAD_SECONDS = 15
+
+
+class BusLink:
+    """Relays a node's connections to NATS. Each direction can be held up, as by a firewall that drops its packets."""
+
+    def __init__(self, nats_port: int) -> None:
+        self.nats_port = nats_port
+        self.listener = socket.create_server((HOST, 0))
+        self.url = f"nats://{HOST}:{self.listener.getsockname()[1]}"
+        self.is_open = {"outbound": threading.Event(), "inbound": threading.Event()}
+        for direction in self.is_open.values():
+            direction.set()
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        while True:
+            node, nats = self.listener.accept()[0], socket.create_connection((HOST, self.nats_port))
+            for ends in ((node, nats, "outbound"), (nats, node, "inbound")):
+                threading.Thread(target=self.relay, args=ends, daemon=True).start()
+
+    def relay(self, source: socket.socket, target: socket.socket, direction: str) -> None:
+        with contextlib.suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(1 << 16):
+                self.is_open[direction].wait()
+                target.sendall(data)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+        source.close()
+
+
+def expect(holds: bool, failure: str) -> None:
+    if not holds:
+        raise Failure(failure)
+
+
+class Drill:
+    def __init__(self, testbed: Testbed, troupe: Path) -> None:
+        self.directory = testbed.directory
+        library = self.directory / "flush_delay.so"
+        run("cc", "-shared", "-fPIC", "-o", library, HERE / "flush_delay.c")
+        nats = testbed.start_nats()
+        self.collector = SpanCollector(delay_seconds=0.1)
+        # Longer election timeouts keep the leaders in place on a busy machine.
+        self.cluster = PlainCluster(testbed, troupe, "shop", expect=3, round_trip_ms=100)
+        self.links: dict[Server, BusLink] = {}
+        self.delay_files: dict[Server, Path] = {}
+        for number in range(3):
+            link, delay_file = BusLink(nats.port), self.directory / f"flush-delay-{number}"
+            env = {"LD_PRELOAD": str(library), "FLUSH_DELAY_FILE": str(delay_file), **self.collector.variables}
+            node = self.cluster.add(env, bus=link.url)
+            self.links[node], self.delay_files[node] = link, delay_file
+        self.cluster.await_redundancy()
+        self.cluster.deploy((HERE / "partial_failures_workers.ts").read_text())
+        urls = ",".join(node.url for node in self.cluster.nodes)
+        self.clients = SdkProgram(testbed, HERE / "partial_failures_clients.mjs", urls)
+
+    def await_orders(self) -> None:
+        before = self.clients.ask("completed")
+        until("orders to complete", lambda: self.clients.ask("completed") > before + 20)
+
+    def await_withdrawal(self, node: Server) -> None:
+        """Lets a fault last, during which a load balancer must stop using the node."""
+        ends = time.monotonic() + FAULT_SECONDS
+        until(f"{node.name} to become unready", lambda: not is_ready(node), FAULT_SECONDS)
+        time.sleep(max(ends - time.monotonic(), 0))
+
+    def delay_leader(self, delay_ms: int) -> None:
+        leader = self.cluster.leader()
+        self.delay_files[leader].write_text(str(delay_ms))
+        self.await_withdrawal(leader)
+        self.delay_files[leader].unlink()
+
+    def delay_all(self) -> None:
+        leader = self.cluster.leader()
+        for file in self.delay_files.values():
+            file.write_text(str(SLOW_MS))
+        time.sleep(FAULT_SECONDS)
+        expect(all(is_ready(node, "?scope=node") for node in self.cluster.nodes), "a slow node is not ready")
+        expect(self.cluster.leader() is leader, "leadership has moved between equally slow nodes")
+        for file in self.delay_files.values():
+            file.unlink()
+
+    def partition(self, direction: str) -> None:
+        leader = self.cluster.leader()
+        self.links[leader].is_open[direction].clear()
+        self.await_withdrawal(leader)
+        self.links[leader].is_open[direction].set()
+
+    def put_document(self, owner: str) -> str:
+        text = owner + base64.b64encode(random.Random(owner).randbytes(15_000)).decode()
+        self.cluster.command("call", f"Folder/{owner}", "put", json.dumps(text))
+        until("all nodes to write the document to a value file", self.try_compaction)
+        return text
+
+    def try_compaction(self) -> bool:
+        """Fails while a replica is being rebuilt."""
+        with contextlib.suppress(Failure):
+            return bool(self.cluster.command("cluster", "compact"))
+        return False
+
+    def lose_value_file(self) -> None:
+        documents = {"first": self.put_document("first")}
+        follower = next(node for node in self.cluster.nodes if node is not self.cluster.leader())
+        follower.stop()
+        files = [path for path in follower.data.glob("state/**/values/**/*") if path.is_file()]
+        max(files, key=lambda path: path.stat().st_mtime).unlink()
+        follower.start()
+        self.cluster.await_redundancy()
+        documents["second"] = self.put_document("second")
+        self.cluster.command("cluster", "transfer", "--shard", "0", "--to", follower.name)
+        for owner, text in documents.items():
+            read = self.cluster.command("call", f"Folder/{owner}", "read", node=follower)
+            expect(text in read, f"Folder/{owner} has another document: {read[:40]}")
+
+    def restart_leader(self) -> None:
+        for number in range(NOTICES):
+            self.cluster.command("start", "Notice", "--key", str(number), str(number))
+        until("the mails to be sent", lambda: len(self.clients.ask("mails")) >= NOTICES)
+        leader = self.cluster.leader()
+        leader.stop()
+        leader.start()
+        self.cluster.await_redundancy()
+        until("the notices to complete", lambda: self.cluster.count("Notice", "completed") == NOTICES, 30)
+        expect(len(self.clients.ask("mails")) == NOTICES, "a mail was sent twice")
+
+    def fill_disk(self) -> None:
+        node = self.cluster.leader()
+        options = node.options
+        for settings in ({**options["settings"], "disk_reserve_mib": HUGE_RESERVE_MIB}, options["settings"]):
+            node.stop()
+            node.options = {**options, "settings": settings}
+            node.start()
+            until("the node to serve requests", lambda: is_ready(node, "?scope=node"))
+            self.await_orders()
+
+    def overload(self) -> None:
+        peak = self.clients.ask("peak", seconds=5)
+        peak_rate = peak["accepted"] / peak["seconds"]
+        flood = self.clients.ask("flood", seconds=OVERLOAD_SECONDS, rate=OVERLOAD_FACTOR * peak_rate)
+        share = flood["accepted"] / flood["seconds"] / peak_rate
+        unknown = flood["unknown"] / (flood["accepted"] + flood["refused"] + flood["unknown"])
+        print(f"  peak {peak_rate:.0f} per second; {share:.0%} of it completed, {unknown:.1%} unknown; {flood}")
+        expect(share >= 0.8 and unknown < 0.01, "overload has not been refused early")
+        least = peak["accepted"] + flood["accepted"]
+        most = least + peak["unknown"] + flood["unknown"]
+        until("the accepted reports, and no others", lambda: least <= self.cluster.count("Report", "completed") <= most)
+
+    def interrupt_collector(self) -> None:
+        self.collector.is_available = False
+        time.sleep(FAULT_SECONDS)
+        self.collector.is_available = True
+
+    def measure(self, fault: Callable[[], None]) -> tuple[float, float]:
+        """Returns the longest time in which no order completed, and the longest time that one took."""
+        self.await_orders()
+        self.clients.ask("period")
+        fault()
+        self.cluster.await_redundancy()
+        self.await_orders()
+        period = self.clients.ask("period")
+        return period["gapMs"] / 1000, period["slowestMs"] / 1000
+
+    def check_ledger(self) -> None:
+        ledger = self.clients.ask("finish")
+        orders = ledger["orders"]
+        is_exact = {ledger["charged"], ledger["payments"], ledger["booked"]} == {orders}
+        expect(is_exact and not ledger["failures"], f"the ledger is wrong: {ledger}")
+        with contextlib.suppress(Failure):
+            until("the spans", lambda: self.collector.names["Order"] >= orders, 30)
+        traced = self.collector.names["Order"]
+        expect(traced == orders, f"{traced} of {orders} orders have a span")
+        print(f"each of {orders} orders was paid, booked and traced once")
+
+
+def run_drill(testbed: Testbed, troupe: Path, only: list[str] | None) -> None:
+    drill = Drill(testbed, troupe)
+    faults: dict[str, Callable[[], None]] = {
+        "hung-disk": partial(drill.delay_leader, HUNG_MS),
+        "slow-disk": partial(drill.delay_leader, SLOW_MS),
+        "all-disks-slow": drill.delay_all,
+        "lost-file": drill.lose_value_file,
+        "mute": partial(drill.partition, "outbound"),
+        "deaf": partial(drill.partition, "inbound"),
+        "restart": drill.restart_leader,
+        "full-disk": drill.fill_disk,
+        "overload": drill.overload,
+        "collector": drill.interrupt_collector,
+    }
+    late = []
+    with contextlib.closing(drill.clients):
+        for name in only or faults:
+            expect(name in faults, f"the faults are {', '.join(faults)}")
+            outage, slowest = drill.measure(faults[name])
+            print(f"{name:15} {outage:5.1f} s without service; the slowest order took {slowest:.1f} s", flush=True)
+            # Without a healthy quorum, an order takes as long as its flushes.
+            if outage > OUTAGE_SECONDS_MAX and name != "all-disks-slow":
+                late.append(name)
+        drill.check_ledger()
+    expect(not late, f"service took more than {OUTAGE_SECONDS_MAX} s to return after: {', '.join(late)}")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--troupe", type=Path, required=True, help="the binary")
+    parser.add_argument("--only", nargs="+", metavar="FAULT", help="inject only these faults")
+    options = parser.parse_args()
+    main(lambda testbed: run_drill(testbed, options.troupe, options.only))
