@@ -16,6 +16,7 @@ import statistics
 import sys
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
@@ -37,7 +38,7 @@ class Tally {
   total() { return this.count; }
 }
 export const Counter = actor(Tally);
-export const Reader = actor(Tally, { subscribe: "jetstream:STREAM", key: message => message.key });
+export const Reader = actor(class extends Tally {}, { subscribe: "jetstream:STREAM", key: message => message.key });
 """
 
 
@@ -92,7 +93,7 @@ def state_of(cluster: PlainCluster, path: str) -> object:
 
 
 def measure(testbed: Testbed, nats: Server, name: str, size: int, options: argparse.Namespace) -> dict[str, float]:
-    groups = 1 if size == 3 else 16
+    groups = 1 if size == 3 else 8
     cluster = PlainCluster(testbed, options.troupe, name, bus=nats.url, expect=3, groups=groups, round_trip_ms=200)
     publish(nats, [(f"$JS.API.STREAM.CREATE.{name}", {"name": name, "subjects": [f"events.{name}"]})])
     for _ in range(size):
@@ -105,12 +106,13 @@ def measure(testbed: Testbed, nats: Server, name: str, size: int, options: argpa
     with contextlib.closing(SdkProgram(testbed, Path(__file__).parent / "programs/scaling_clients.mjs")) as clients:
         # The first calls create the actors, which would weigh most on the smaller cluster.
         clients.ask("measure", **load, seconds=1)
+        call = partial(clients.ask, "measure", **load, seconds=options.seconds)
         with contextlib.ExitStack() as quotas:
             for node in cluster.nodes:
                 quotas.enter_context(limited(node, options.cpu_quota))
             rates = {
-                "SDK": clients.ask("measure", **load, seconds=options.seconds),
-                "SDK without leader routing": clients.ask("measure", **load, seconds=options.seconds, leaderRouting=False),
+                "SDK": call(leaderRouting=True),
+                "SDK without leader routing": call(leaderRouting=False),
                 "JetStream": consume(cluster, nats, options.messages),
             }
         if surplus := clients.ask("surplus", urls=urls):

@@ -22,7 +22,7 @@ from pathlib import Path
 
 from plain_cluster import PlainCluster, SdkProgram, is_ready
 from span_collector import SpanCollector
-from testbed import HOST, Failure, Server, Testbed, main, run, until
+from testbed import HOST, ROOT, Failure, Server, Testbed, main, run, until
 
 HERE = Path(__file__).parent
 OUTAGE_SECONDS_MAX = 5
@@ -88,7 +88,7 @@ class Drill:
         self.cluster.await_redundancy()
         self.cluster.deploy((HERE / "partial_failures_workers.ts").read_text())
         urls = ",".join(node.url for node in self.cluster.nodes)
-        self.clients = SdkProgram(testbed, HERE / "partial_failures_clients.mjs", urls)
+        self.clients = SdkProgram(testbed, ROOT / "tests/sdk/programs/failures/clients.mjs", urls)
 
     def await_orders(self) -> None:
         before = self.clients.ask("completed")
@@ -150,7 +150,7 @@ class Drill:
 
     def restart_leader(self) -> None:
         for number in range(NOTICES):
-            self.cluster.command("start", "Notice", "--key", str(number), str(number))
+            self.cluster.command("start", "Notice", "--key", str(number), "--input", str(number))
         until("the mails to be sent", lambda: len(self.clients.ask("mails")) >= NOTICES)
         leader = self.cluster.leader()
         leader.stop()

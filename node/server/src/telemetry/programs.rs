@@ -146,6 +146,12 @@ impl ProgramSpanSink for OtlpSink {
     }
 
     fn flush_spans(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.queue.flush())
+        Box::pin(async {
+            self.queue.flush().await;
+            // A stopping node gives up on a failing collector. Logging that export would keep the next leader from repeating it.
+            if self.queue.is_closing() {
+                std::future::pending::<()>().await;
+            }
+        })
     }
 }

@@ -129,6 +129,10 @@ impl<T: Send + 'static> Queue<T> {
         }
     }
 
+    pub(super) fn is_closing(&self) -> bool {
+        *self.is_closing.borrow()
+    }
+
     /// Like `flush`, but ends all retries, and waits for at most a few seconds.
     pub(super) async fn close(&self) {
         self.is_closing.send_replace(true);

@@ -80,10 +80,10 @@ async fn a_damaged_payload_counts_as_missing_and_can_be_put_again() {
 }
 
 #[tokio::test]
-async fn the_disk_reserve_is_not_used() {
+async fn payloads_are_refused_once_free_space_is_below_the_reserve() {
     let disk = MemoryDisk::new(8 << 10);
     let store = open(&disk);
-    let (reference, bytes) = payload(4, 7 << 10);
+    let (reference, bytes) = payload(4, (7 << 10) + 1);
     store.put(reference, &bytes).unwrap();
     let (reference, bytes) = payload(5, 100);
     let refused = store.put(reference, &bytes).unwrap_err();

@@ -45,7 +45,10 @@ impl Jobs {
         }
         let administration = Administration::new(Arc::clone(&self.gateway));
         match administration.erase(target, false).await {
-            Err(unknown) if unknown.problem().status == 404 => Ok(false),
+            // A selected run has existed, so an interrupted attempt may have erased it.
+            Err(unknown) if unknown.problem().status == 404 => {
+                Ok(matches!(selected, Selected::Run { .. }))
+            }
             result => result.map(|_| true),
         }
     }

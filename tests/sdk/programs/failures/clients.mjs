@@ -1,4 +1,4 @@
-// The clients and services of partial_failures.py, which sends a command on each line of input.
+// The clients and services of tests/operations/partial_failures.py, which sends a command on each line of input.
 
 import http from "node:http";
 import { createInterface } from "node:readline";
@@ -89,7 +89,7 @@ const commands = {
   },
   completed: () => period.completed,
   mails: () => mails,
-  peak: ({ seconds }) => measure((start, elapsed) => Promise.all(Array.from({ length: 8 }, async () => {
+  peak: ({ seconds }) => measure((start, elapsed) => Promise.all(Array.from({ length: 24 }, async () => {
     while (elapsed() < seconds) await start();
   }))),
   flood: ({ seconds, rate }) => measure(async (start, elapsed) => {
