@@ -221,7 +221,7 @@ async fn nothing_is_logged_if_the_payload_disk_is_full() {
     let node = machine.start(alone).await.unwrap();
     assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, 1).await;
-    machine.payloads().set_capacity_bytes(130 << 20);
+    machine.payloads().set_capacity_bytes(63 << 20);
     let held = node.log_statistics().bytes;
     let command = send(&node, 1, address("Counter", 1), large(1, 5 << 20));
     let refused = node

@@ -105,7 +105,7 @@ impl Scene {
         until("the node to wait", TIMEOUT, || {
             self.cluster.nodes[leader]
                 .output()
-                .contains("waiting for open HTTP requests")
+                .contains("waiting for open requests")
                 .then_some(())
         });
         self.respond();
