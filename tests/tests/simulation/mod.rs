@@ -197,14 +197,16 @@ fn seeds() {
     }
 }
 
-/// The commands that only real nodes propose, which the cluster simulation therefore covers.
-const OF_NODES: [&str; 6] = [
+/// The commands that only real nodes propose.
+const OF_NODES: [&str; 8] = [
     "Agreed",
     "Select",
     "Split",
     "Parallel",
     "InstallShared",
     "RemovePrograms",
+    "WithholdRequests",
+    "Expire",
 ];
 /// The commands that every restore of a backup applies.
 const OF_RESTORES: [&str; 3] = ["BeginIncarnation", "Handshake", "HandshakeAck"];
