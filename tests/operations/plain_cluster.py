@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from testbed import ROOT, Failure, Server, Testbed, environment, plain_request, run, until
+from testbed import Failure, Server, Testbed, environment, plain_request, run, until
+from typescript_sdk import link_sdk
 
 MANIFEST = '{ "edition": 3, "retries": "requests" }'
 
@@ -78,13 +78,7 @@ class SdkProgram:
     def __init__(self, testbed: Testbed, source: Path, *arguments: str) -> None:
         project = testbed.directory / "sdk-project"
         if not project.exists():
-            sdk = ROOT / "sdk/typescript"
-            compiler = sdk / "node_modules/.bin/tsc"
-            if not compiler.exists():
-                run("npm", "ci", "--no-audit", "--no-fund", cwd=sdk, env=os.environ)
-            run(compiler, "-p", sdk, "--noCheck")
-            (project / "node_modules/@troupe").mkdir(parents=True)
-            (project / "node_modules/@troupe/sdk").symlink_to(sdk)
+            link_sdk(project)
         command = ["node", shutil.copy(source, project), *arguments]
         pipe = subprocess.PIPE
         self.process = subprocess.Popen(command, stdin=pipe, stdout=pipe, env=environment(), text=True)

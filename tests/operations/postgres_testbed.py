@@ -9,6 +9,7 @@ import signal
 from pathlib import Path
 
 from testbed import HOST, ROOT, Failure, Testbed, run, tool, until
+from typescript_sdk import COMPILER, link_sdk
 
 SOURCES = ROOT / "tests/sdk/programs/postgres"
 DRIVERS = Path(os.environ.get("TROUPE_TEST_CACHE", ROOT / "tests/.cache"), "postgres")
@@ -53,17 +54,11 @@ class Postgres:
 
 def compiled(testbed: Testbed, name: str) -> Path:
     """Type-checks a TypeScript program against the drivers and the SDK, and returns its JavaScript file."""
-    sdk = ROOT / "sdk/typescript"
     project = testbed.directory / "project"
-    compiler = sdk / "node_modules/.bin/tsc"
-    if not compiler.exists():
-        run("npm", "ci", "--no-audit", "--no-fund", cwd=sdk, env=os.environ)
-    run(compiler, "-p", sdk, "--noCheck")
-    (project / "node_modules/@troupe").mkdir(parents=True)
-    (project / "node_modules/@troupe/sdk").symlink_to(sdk)
+    link_sdk(project)
     for package in (DRIVERS / "node_modules").iterdir():
         (project / "node_modules" / package.name).symlink_to(package.resolve())
     for source in SOURCES.glob("*.mts"):
         shutil.copy(source, project)
-    run(compiler, "--strict", "--skipLibCheck", "--module", "nodenext", name, cwd=project)
+    run(COMPILER, "--strict", "--skipLibCheck", "--module", "nodenext", name, cwd=project)
     return (project / name).with_suffix(".mjs")

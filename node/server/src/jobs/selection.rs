@@ -33,7 +33,7 @@ pub(super) enum Selected {
     },
 }
 
-/// What a selection is for, which determines what it records.
+/// The use of a selection, which determines the data that it stores for each instance.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     Decision,
