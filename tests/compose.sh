@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tests the image and docker-compose.yml: starts NATS, Jaeger and three nodes, checks that unauthenticated requests are
-# rejected, sends transactions while the leader is killed, reads a trace from Jaeger, and scales to five nodes.
+# rejected, sends transactions while the leader is killed, and scales to five nodes. At both sizes it runs the
+# workflow and actors of examples/tracing, and reads their trace from Jaeger.
 #
 #   tests/compose.sh                  compile Troupe inside the image, which takes as long as a release build
 #   tests/compose.sh --binary FILE    put an existing binary into the image
@@ -234,11 +235,11 @@ trace_is_complete() { # trace id
       and ([.processes[].tags[] | select(.key == "service.instance.id").value] | unique | length) > 1' "$work/trace" >/dev/null
 }
 
-read_a_trace() {
+read_a_trace() { # number of nodes
   local url
   url=$(COMPOSE_PROJECT_NAME=$project examples/tracing/run.sh | tail -n 1) || fail "examples/tracing/run.sh failed"
   await 60 "the trace $url is complete" trace_is_complete "${url##*/}"
-  await 90 "the killed node is ready again" healthy 3
+  await 90 "the killed node is ready again" healthy "$1"
 }
 
 trap clean_up EXIT
@@ -249,7 +250,8 @@ start
 deploy_examples
 send_while_the_leader_dies
 await 90 "every acknowledged transaction was processed once" all_processed
-read_a_trace
+read_a_trace 3
 scale_to_five
 await 90 "every acknowledged transaction is still counted once" all_processed
+read_a_trace 5
 log "passed"

@@ -49,7 +49,13 @@ class BusLink:
 
     def accept(self) -> None:
         while True:
-            node, nats = self.listener.accept()[0], socket.create_connection((HOST, self.nats_port))
+            node = self.listener.accept()[0]
+            try:
+                nats = socket.create_connection((HOST, self.nats_port))
+            except ConnectionRefusedError:
+                # The node connects again once the server listens.
+                node.close()
+                continue
             for ends in ((node, nats, "outbound"), (nats, node, "inbound")):
                 threading.Thread(target=self.relay, args=ends, daemon=True).start()
 

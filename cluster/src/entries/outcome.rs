@@ -54,6 +54,8 @@ pub enum EraseStep {
     Instance(u64),
     /// Remove the dead letters to or from the instance, starting at this number. Every shard may have some.
     DeadLetters(u64),
+    /// Like `Instance`, but only if this is the instance's latest run. Since semantics version 7.
+    Run(RunId),
 }
 
 /// The result of one step of erasing an instance.

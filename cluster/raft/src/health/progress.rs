@@ -12,7 +12,7 @@ use cluster::SystemState;
 use transport::{BusState, ShardId};
 use vm::Semantics;
 
-use super::stalls::{Stall, Stalls, Stopwatch, TICK};
+use super::stalls::{STALL_MAX, Stall, Stalls, Stopwatch, TICK};
 use crate::heartbeat::ReportTrigger;
 use crate::leadership::transfer::{self, ClockRequirement};
 use crate::log::Log;
@@ -20,8 +20,6 @@ use crate::routing::Router;
 use crate::state_machine::memory::Memory;
 use crate::types::{Condition, Fitness, Impairment, NODE_STALLED, NodeId};
 
-/// The stall from which a node counts as impaired. It leaves time for a transfer, and for clients to move, within 5 s.
-const STALL_MAX: Duration = Duration::from_secs(2);
 /// The stall from which a node that nobody can replace counts as hung.
 const STUCK_AFTER: Duration = Duration::from_secs(20);
 /// Another node does better if its stall is shorter by this factor.

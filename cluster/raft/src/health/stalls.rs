@@ -3,7 +3,7 @@
 //! It reads only counters in memory, so a hung disk cannot block it. Time is counted in ticks, so that a pause of the whole
 //! process does not count as a stall.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +17,12 @@ use crate::types::Impairment;
 
 /// The interval between two measurements.
 pub(super) const TICK: Duration = Duration::from_millis(200);
+/// The stall from which a node counts as impaired. It leaves time for a transfer, and for clients to move, within 5 s.
+pub(super) const STALL_MAX: Duration = Duration::from_secs(2);
+/// The number of ticks in [`SlowFlushes`].
+const WINDOW_TICKS: usize = 15;
+/// The number of those without progress from which the disk counts as stalled. Flushes of a second reach it.
+const SLOW_TICKS_MIN: usize = 12;
 /// The longest time for which a stall still counts after its end.
 const LINGER_MAX: Duration = Duration::from_secs(5);
 
@@ -71,6 +77,30 @@ impl RecentStall {
     }
 }
 
+/// Detects a disk whose flushes are all slow, although none reaches [`STALL_MAX`]. A workflow needs several commits in
+/// a row, so its clients would wait for much longer than that.
+#[derive(Debug, Default)]
+struct SlowFlushes {
+    /// For each recent tick, whether the same flush was awaited at the tick before.
+    window: VecDeque<bool>,
+}
+
+impl SlowFlushes {
+    /// Takes the time for which the current flush has been awaited, and returns the stall that it counts as.
+    fn tick(&mut self, awaited: Duration) -> Duration {
+        if self.window.len() == WINDOW_TICKS {
+            self.window.pop_front();
+        }
+        self.window.push_back(!awaited.is_zero());
+        let slow_ticks = self.window.iter().filter(|is_slow| **is_slow).count();
+        if slow_ticks >= SLOW_TICKS_MIN {
+            awaited.max(STALL_MAX)
+        } else {
+            awaited
+        }
+    }
+}
+
 /// The applied entries of one replica.
 #[derive(Default)]
 struct ApplyWatch {
@@ -105,6 +135,7 @@ pub(super) struct Stalls {
     log: Log,
     memory: Arc<Memory>,
     flush: Stopwatch,
+    slow_flushes: SlowFlushes,
     store: Stopwatch,
     unflushed_bytes: u64,
     replicas: BTreeMap<ShardId, ApplyWatch>,
@@ -117,6 +148,7 @@ impl Stalls {
             log,
             memory,
             flush: Stopwatch::default(),
+            slow_flushes: SlowFlushes::default(),
             store: Stopwatch::default(),
             unflushed_bytes: 0,
             replicas: BTreeMap::new(),
@@ -126,11 +158,12 @@ impl Stalls {
 
     /// Takes a measurement, and returns the longest current or recent stall.
     pub(super) fn tick(&mut self, router: &Router) -> Option<Stall> {
+        let awaited = self.flush.tick(self.log.awaited_flush());
         // A disk that hangs also stalls apply, so the later entries, which win a tie, are the more basic causes.
         let lengths = [
             (Impairment::Apply, self.tick_replicas(router)),
             (Impairment::Store, self.tick_store()),
-            (Impairment::Log, self.flush.tick(self.log.awaited_flush())),
+            (Impairment::Log, self.slow_flushes.tick(awaited)),
         ];
         let stalls = lengths.map(|(cause, length)| Stall { length, cause });
         let longest = stalls.into_iter().max_by_key(|stall| stall.length);
@@ -167,6 +200,18 @@ mod tests {
         let values = [Some(1), Some(1), Some(1), Some(2), Some(2), None, None];
         let lengths = values.map(|value| stopwatch.tick(value));
         assert_eq!(lengths, [0, 1, 2, 0, 1, 0, 0].map(|ticks| TICK * ticks));
+    }
+
+    #[test]
+    fn consecutive_flushes_of_a_second_count_as_a_stall() {
+        let longest_stall = |flushes: &[u32]| {
+            let mut slow = SlowFlushes::default();
+            let ticks = flushes.iter().flat_map(|length| 0..*length);
+            ticks.map(|ticks| slow.tick(TICK * ticks)).max()
+        };
+        assert_eq!(longest_stall(&[5; 10]), Some(STALL_MAX));
+        assert_eq!(longest_stall(&[3; 100]), Some(TICK * 2));
+        assert_eq!(longest_stall(&[1, 1, 8, 1, 1, 1, 1, 1, 8]), Some(TICK * 7));
     }
 
     #[test]

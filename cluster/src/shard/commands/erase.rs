@@ -23,7 +23,9 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
     }
     let part = match erase.step {
         EraseStep::DeadLetters(_) => OperationPart::LetterErasure(erase.stamp.id),
-        EraseStep::Find | EraseStep::Instance(_) => OperationPart::Erasure(erase.stamp.id),
+        EraseStep::Find | EraseStep::Instance(_) | EraseStep::Run(_) => {
+            OperationPart::Erasure(erase.stamp.id)
+        }
     };
     let earlier = match workers.routing.records.recorded_outcome(part)? {
         Some(Outcome::Erased(total)) if total.next.is_none() => return Ok(Outcome::Erased(total)),
@@ -61,12 +63,21 @@ fn apply_step(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardErro
     if let EraseStep::DeadLetters(from) = erase.step {
         return erase_dead_letters(&mut workers.routing.records, target, from).map(Outcome::Erased);
     }
+    let is_of_run = matches!(erase.step, EraseStep::Run(_));
     let Some((handle, instance)) = workers.take(target)? else {
+        // The run's own messages went before its record. Any others wait for a later run.
+        if is_of_run {
+            return Ok(Outcome::Erased(Erased::default()));
+        }
         return Ok(Outcome::Erased(
             erase_delayed(workers, erase)?.unwrap_or_default(),
         ));
     };
-    let step = EraseStep::Instance(instance.record.slot);
+    let step = if is_of_run {
+        EraseStep::Run(instance.record.run)
+    } else {
+        EraseStep::Instance(instance.record.slot)
+    };
     let is_running = instance.record.status == InstanceStatus::Running;
     workers.cache.put(handle, instance);
     if erase.step != step && erase.step != EraseStep::Find {

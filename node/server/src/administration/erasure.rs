@@ -1,14 +1,20 @@
 //! Erases an instance: first in its own shard, then its dead letters in every shard.
 
+use std::collections::BTreeSet;
+
 use api::Erasure;
 use cluster::command::{Command, Erase, EraseStep};
 use cluster::outcome::{Erased, Outcome};
 use futures::future::try_join_all;
-use transport::{Address, ShardId};
+use transport::{Address, RunId, ShardId};
 use vm::Semantics;
 
 use super::Administration;
-use crate::gateway::GatewayError;
+use crate::gateway::queries::DeadLetters;
+use crate::gateway::{Consistency, GatewayError};
+
+/// The number of dead letters that one query reads.
+const LETTERS_PER_PAGE: usize = 256;
 
 impl Administration {
     /// Removes an instance with its history, output, replies and dead letters. `force` kills it if it is running.
@@ -51,6 +57,76 @@ impl Administration {
         } else {
             Err(gateway.unknown_instance(target).await)
         }
+    }
+
+    /// Removes an instance, but not its dead letters, if `run` is its latest run. Returns whether it was.
+    ///
+    /// # Errors
+    /// If it is running (`E-running`), or its shard is unavailable.
+    pub(crate) async fn erase_run(
+        &self,
+        target: &Address,
+        run: RunId,
+    ) -> Result<bool, GatewayError> {
+        let erase = self.erasure(target, EraseStep::Run(run))?;
+        let parts = self.erase_in(self.gateway.shard_of(target)?, erase).await?;
+        Ok(parts.iter().any(|part| part.found))
+    }
+
+    /// Removes the dead letters to or from those of `erased` that have had no run since their erasure.
+    ///
+    /// It reads each shard's letters once, because a command for each instance and shard would mostly find nothing.
+    ///
+    /// # Errors
+    /// If a shard is unavailable.
+    pub(crate) async fn erase_dead_letters(
+        &self,
+        erased: &BTreeSet<Address>,
+    ) -> Result<(), GatewayError> {
+        for shard in self.gateway.shards() {
+            for target in self.with_dead_letters(shard, erased).await? {
+                let latest = self.gateway.latest_run(&target, Consistency::Linearisable);
+                if latest.await?.is_none() {
+                    let erase = self.erasure(&target, EraseStep::DeadLetters(0))?;
+                    self.erase_in(shard, erase).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns those of `instances` that have sent or were to receive a dead letter of this shard.
+    async fn with_dead_letters(
+        &self,
+        shard: ShardId,
+        instances: &BTreeSet<Address>,
+    ) -> Result<BTreeSet<Address>, GatewayError> {
+        let mut involved = BTreeSet::new();
+        let mut from = 0;
+        loop {
+            let limit = LETTERS_PER_PAGE;
+            let page = self
+                .gateway
+                .read(shard, DeadLetters { from, limit })
+                .await?;
+            let Some((last, _)) = page.last() else {
+                return Ok(involved);
+            };
+            from = last + 1;
+            for (_, letter) in page {
+                let parties = letter.message.from.into_iter().chain([letter.message.to]);
+                involved.extend(parties.filter(|party| instances.contains(party)));
+            }
+        }
+    }
+
+    fn erasure(&self, target: &Address, step: EraseStep) -> Result<Erase, GatewayError> {
+        Ok(Erase {
+            target: target.clone(),
+            stamp: self.gateway.header(None, None)?.stamp,
+            force: false,
+            step,
+        })
     }
 
     /// Proposes `erase` and each step that follows from it, and returns their results.

@@ -20,6 +20,7 @@ use vm::Semantics;
 use super::checkpoint::{Checkpoints, Progress, is_running, unless_cancelled};
 use super::selection::{self, Purpose, Selected};
 use super::{CONCURRENT, Jobs, is_transient, view};
+use crate::administration::Administration;
 use crate::gateway::{GatewayError, GroupDecision, ResumePlans};
 use crate::inspection::Inspection;
 use actions::Effect;
@@ -199,16 +200,33 @@ impl Jobs {
         self.act_on_rest(job, request, &instances, checkpoints)
             .await?;
         if request.action == BatchAction::Erase {
-            let progress = &checkpoints.progress;
-            let visited = instances.iter().take(progress.done as usize);
-            let mut erased: BTreeSet<&str> = visited.map(Selected::instance).collect();
-            for failure in &progress.failures {
-                erased.remove(failure.instance.as_str());
-            }
-            // Doing this for each instance would take a commit of the system group each time.
-            self.erase_all(&job.definition.namespace, &erased, Some(job))
+            self.finish_erasure(job, &instances, &checkpoints.progress)
                 .await?;
         }
+        Ok(())
+    }
+
+    /// Removes the data of the erased instances from other shards and from jobs. Doing this for each instance would take
+    /// a commit in every group each time.
+    async fn finish_erasure(
+        &self,
+        job: &Job,
+        instances: &[Selected],
+        progress: &Progress,
+    ) -> Result<(), GatewayError> {
+        let namespace = &job.definition.namespace;
+        let visited = instances.iter().take(progress.done as usize);
+        let mut erased: BTreeSet<&str> = visited.map(Selected::instance).collect();
+        for failure in &progress.failures {
+            erased.remove(failure.instance.as_str());
+        }
+        let addresses = erased
+            .iter()
+            .map(|instance| Address::parse(namespace.clone(), instance));
+        let addresses = addresses.collect::<Result<_, _>>()?;
+        let administration = Administration::new(Arc::clone(&self.gateway));
+        administration.erase_dead_letters(&addresses).await?;
+        self.erase_all(namespace, &erased, Some(job)).await?;
         Ok(())
     }
 

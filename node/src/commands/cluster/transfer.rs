@@ -11,7 +11,7 @@ use crate::client::Client;
 use crate::output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How long to wait for the transfer. A node that takes longer is probably unreachable or out of disk space.
+/// How long to wait for the transfer. A node that takes longer is probably unreachable.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
@@ -23,6 +23,13 @@ pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
     let mut view: ClusterView = client.post(&path, &request, None)?;
     let started = Instant::now();
     while !arguments.no_wait && !leads(&view, arguments) {
+        if let Some(obstacle) = obstacle(&view, &arguments.to) {
+            bail!(
+                "{} cannot lead now: {obstacle}\nhint: the transfer is pending until the node has recovered; `troupe \
+                 cluster rebalance` cancels it",
+                arguments.to
+            );
+        }
         if started.elapsed() > TRANSFER_TIMEOUT {
             bail!(
                 "{} is not the leader of shard {} after {} s; the transfer is still pending\nhint: `troupe \
@@ -55,6 +62,13 @@ pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
         arguments.to, arguments.shard
     ));
     Ok(())
+}
+
+/// Returns the problem that keeps a node from leading until an operator acts.
+fn obstacle<'a>(view: &'a ClusterView, node: &str) -> Option<&'a str> {
+    let mut problems = names::find(view, node)?.problems.iter();
+    let full_disk = problems.find(|problem| problem.kind == "disk" && !problem.warning)?;
+    Some(&full_disk.message)
 }
 
 fn leads(view: &ClusterView, arguments: &TransferArguments) -> bool {

@@ -159,3 +159,27 @@ fn a_batch_erases_only_the_ended_runs_that_it_has_selected() {
         node.get(&path).expect(status);
     }
 }
+
+#[test]
+fn a_batch_erases_the_dead_letters_of_its_instances_only() {
+    let shop = Shop::with_options(SOURCE, &Options::default());
+    for key in ["erased", "kept"] {
+        shop.troupe(&format!("send Barrier/{key} pass"))
+            .expect_code(0);
+    }
+    let node = shop.0.any().http();
+    let letters = || node.get("/v1/dead-letters").expect(200).body.to_string();
+    until("both dead letters", TIMEOUT, || {
+        let letters = letters();
+        (letters.contains("Barrier/erased") && letters.contains("Barrier/kept")).then_some(())
+    });
+    shop.troupe("kill Barrier/erased").expect_code(0);
+
+    shop.troupe("batch erase --worker Barrier --key-prefix erased")
+        .expect_code(0);
+    let letters = letters();
+    assert!(
+        !letters.contains("Barrier/erased") && letters.contains("Barrier/kept"),
+        "{letters}"
+    );
+}

@@ -36,19 +36,17 @@ impl Jobs {
         target: &Address,
         selected: &Selected,
     ) -> Result<bool, GatewayError> {
-        if let Selected::Run { run, .. } = selected {
-            let latest = self.gateway.latest_run(target, Consistency::Linearisable);
-            // Without a run, an interrupted erasure may have left dead letters.
-            if latest.await?.is_some_and(|latest| latest.run != *run) {
-                return Ok(false);
-            }
-        }
         let administration = Administration::new(Arc::clone(&self.gateway));
-        match administration.erase(target, false).await {
-            // A selected run has existed, so an interrupted attempt may have erased it.
-            Err(unknown) if unknown.problem().status == 404 => {
-                Ok(matches!(selected, Selected::Run { .. }))
+        if let Selected::Run { run, .. } = selected {
+            if administration.erase_run(target, *run).await? {
+                return Ok(true);
             }
+            // The selected run has existed. Unless a later run has replaced it, an interrupted attempt has erased it.
+            let latest = self.gateway.latest_run(target, Consistency::Linearisable);
+            return Ok(latest.await?.is_none());
+        }
+        match administration.erase(target, false).await {
+            Err(unknown) if unknown.problem().status == 404 => Ok(false),
             result => result.map(|_| true),
         }
     }

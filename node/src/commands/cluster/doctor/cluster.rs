@@ -292,6 +292,12 @@ fn nodes(view: &ClusterView) -> Check {
         .map(|node| node.name.as_str())
         .collect();
     let all = view.nodes.len();
+    let mut live = view.nodes.iter().filter(|node| node.state != "silent");
+    let hint = if live.any(|node| silent.contains(&node.name.as_str())) {
+        "a node has returned without its data, as a new member with the same name; restart it with `--replace-member`, or use `troupe cluster drain` and `troupe cluster remove` with the id of the silent member"
+    } else {
+        "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`, or without a quorum `troupe cluster recover`"
+    };
     if silent.is_empty() {
         Check::good(CHECK, format!("all {all} are reachable"))
     } else {
@@ -302,10 +308,7 @@ fn nodes(view: &ClusterView) -> Check {
                 silent.len(),
                 silent.join(", ")
             ),
-            silence_hint(
-                view,
-                "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`, or without a quorum `troupe cluster recover`",
-            ),
+            silence_hint(view, hint),
         )
     }
 }
@@ -389,6 +392,14 @@ mod tests {
         let checks = obstacle(view).into_iter().chain(of(view));
         let hints = checks.filter_map(|check| check.hint);
         hints.collect::<Vec<_>>().join("; ")
+    }
+
+    #[test]
+    fn node_that_returns_without_its_data_gets_a_replacement_hint() {
+        let mut view = cluster_view(&json!({}));
+        assert!(!hints(&view).contains("--replace-member"));
+        view.nodes[0].name = view.nodes[1].name.clone();
+        assert!(hints(&view).contains("--replace-member"));
     }
 
     #[test]

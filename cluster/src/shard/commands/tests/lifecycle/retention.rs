@@ -213,3 +213,41 @@ fn erasing_removes_all_data_of_one_instance() {
         replays(&bench, target);
     }
 }
+
+#[test]
+fn the_erasure_of_a_run_spares_a_later_run() {
+    let mut bench = bench(7);
+    send_json(&mut bench, "Other/p", r#"{ "end": 1, "mail": "first@" }"#);
+    let first = bench.view("Other/p").unwrap().run;
+    send_json(&mut bench, "Other/p", r#"{ "end": 1, "mail": "second@" }"#);
+    let second = bench.view("Other/p").unwrap().run;
+
+    erase_step(&mut bench, "Other/p", false, EraseStep::Run(first));
+    assert_eq!(bench.view("Other/p").unwrap().run, second);
+
+    erase_step(&mut bench, "Other/p", false, EraseStep::Run(second));
+    assert!(bench.view("Other/p").is_none());
+    assert_eq!(found(&bench, "first@") + &found(&bench, "second@"), "");
+}
+
+#[test]
+fn expiry_removes_only_the_data_whose_retention_has_ended() {
+    let mut bench = bench(7);
+    send_json(&mut bench, "Person/old", r#"{ "end": 1, "mail": "old@" }"#);
+    bench.advance(500);
+    send_json(&mut bench, "Person/new", r#"{ "end": 1, "mail": "new@" }"#);
+    let all = query::expired(bench.shard.store(), bench.now_ms + 1000, None, 100).unwrap();
+    assert!(all.timers.len() >= 2);
+
+    bench.now_ms += 500;
+    for _ in 0..2 {
+        assert_eq!(
+            bench.one(Command::Expire(all.timers.clone())),
+            Outcome::Done
+        );
+        assert_eq!(found(&bench, "old@"), "");
+        assert_ne!(found(&bench, "new@"), "");
+    }
+    bench.advance(500);
+    assert_eq!(found(&bench, "new@"), "");
+}
