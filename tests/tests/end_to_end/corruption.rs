@@ -1,5 +1,5 @@
 //! Tests that a node with a corrupt log reports the file and offset and does not start, while the other nodes keep
-//! serving.
+//! serving, and that a node can return to an earlier copy of its data.
 
 use std::fs::OpenOptions;
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -121,4 +121,50 @@ fn replace_it(cluster: &mut Cluster) {
     assert_eq!(after.nodes.len(), 3);
     let new = after.member("node-3").unwrap();
     assert_eq!((new.state.as_str(), new.replicas), ("live", 16));
+}
+
+#[test]
+fn a_node_that_is_restored_from_an_earlier_copy_loses_no_new_message() {
+    let mut cluster = Cluster::start(3, &Options::default());
+    cluster.deploy(&[COUNTER]);
+    let data = cluster.nodes[2].data();
+    let copy = data.with_extension("copy");
+    // The node numbers its requests from the same start each time.
+    let add_twenty = |node: &Node| {
+        let path = "/v1/workers/Counter/messages?wait=turn";
+        let body = json!({ "type": "add", "name": "shared", "amount": 1 });
+        let responses = (0..20).map(|_| node.http().post(path, &body).expect(200));
+        responses
+            .map(|it| it.text_of("message"))
+            .collect::<Vec<_>>()
+    };
+    cluster.nodes[2].stop();
+    let mut command = std::process::Command::new("cp");
+    assert!(
+        command
+            .arg("-a")
+            .args([&data, &copy])
+            .status()
+            .unwrap()
+            .success()
+    );
+    cluster.nodes[2].start();
+    cluster.nodes[2].await_ready();
+    let started = std::time::Instant::now();
+    let before = add_twenty(&cluster.nodes[2]);
+
+    cluster.nodes[2].stop();
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(&copy, &data).unwrap();
+    // Incarnations count seconds, and no real restore is that fast.
+    until("the clock to advance", TIMEOUT, || {
+        (started.elapsed().as_secs() >= 2).then_some(())
+    });
+    cluster.nodes[2].start();
+    cluster.nodes[2].await_ready();
+    let after = add_twenty(&cluster.nodes[2]);
+    assert!(
+        after.iter().all(|id| !before.contains(id)),
+        "{before:?} {after:?}"
+    );
 }

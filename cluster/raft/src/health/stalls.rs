@@ -159,14 +159,20 @@ impl Stalls {
     /// Takes a measurement, and returns the longest current or recent stall.
     pub(super) fn tick(&mut self, router: &Router) -> Option<Stall> {
         let awaited = self.flush.tick(self.log.awaited_flush());
+        let flush = self.slow_flushes.tick(awaited);
         // A disk that hangs also stalls apply, so the later entries, which win a tie, are the more basic causes.
         let lengths = [
             (Impairment::Apply, self.tick_replicas(router)),
             (Impairment::Store, self.tick_store()),
-            (Impairment::Log, self.slow_flushes.tick(awaited)),
+            (Impairment::Log, flush),
         ];
         let stalls = lengths.map(|(cause, length)| Stall { length, cause });
-        let longest = stalls.into_iter().max_by_key(|stall| stall.length);
+        let mut longest = stalls.into_iter().max_by_key(|stall| stall.length);
+        if let Some(longest) = &mut longest
+            && flush >= STALL_MAX
+        {
+            longest.cause = Impairment::Log;
+        }
         self.recent.tick(longest.filter(|it| !it.length.is_zero()))
     }
 

@@ -24,7 +24,7 @@ pub type Leader = (Incarnation, u64, NodeId);
 /// The identity of this process in its reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Process {
-    /// The number of times the node has started.
+    /// A number that increases with every start of the node.
     pub incarnation: u32,
     /// A random number chosen at startup.
     pub number: u64,

@@ -59,7 +59,7 @@ pub struct Report {
     pub info: NodeInfo,
     /// Its cluster.
     pub cluster: ClusterId,
-    /// The number of times the node has started.
+    /// A number that increases with every start of the node.
     pub incarnation: u32,
     /// A random number that distinguishes two processes with the same node id.
     pub process: u64,

@@ -43,7 +43,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let identity = identify(config, ports, &file)?;
     let identity_store = IdentityStore::new(file, identity);
     let identity = identity_store.change(|identity| {
-        identity.incarnation += 1;
+        identity.begin_incarnation(ports.clock.unix_ms());
         identity.clone()
     })?;
     let log_config = LogConfig {

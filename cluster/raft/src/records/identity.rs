@@ -1,4 +1,4 @@
-//! The node's durable identity: its id, its start count, and the cluster that it belongs to or has agreed to form.
+//! The node's durable identity: its id, its incarnation, and the cluster that it belongs to or has agreed to form.
 //!
 //! The file is replaced atomically and is durable when `save` returns. An id is only ever used with one log.
 
@@ -20,6 +20,11 @@ const VERSION: u8 = 1;
 /// Ids stay below 2^48, so that every JSON reader keeps them exact.
 const NODE_ID_MASK: u64 = (1 << 48) - 1;
 
+/// The time from which incarnations count seconds: the start of 2026.
+const INCARNATION_EPOCH_MS: u64 = 1_767_225_600_000;
+/// The highest incarnation that a clock can cause, so that a wrong one leaves room for further starts.
+const CLOCK_INCARNATION_MAX: u32 = u32::MAX / 2;
+
 /// An error from reading or writing the identity.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
@@ -39,7 +44,7 @@ pub enum IdentityError {
 pub struct Identity {
     /// The node's id, generated once and tied to one log.
     pub node: NodeId,
-    /// A counter that is incremented at every start.
+    /// A number that increases with every start.
     pub incarnation: u32,
     /// The cluster that it is a member of.
     pub cluster: Option<ClusterId>,
@@ -68,6 +73,16 @@ impl Identity {
         }
     }
 
+    /// Begins a new incarnation.
+    ///
+    /// A counter alone would repeat a number if the data directory is restored from an earlier copy. Shards would then take
+    /// this node's new requests for duplicates of its earlier ones, drop them, and return the replies of those.
+    pub(crate) fn begin_incarnation(&mut self, now_ms: u64) {
+        let seconds = now_ms.saturating_sub(INCARNATION_EPOCH_MS) / 1000;
+        let from_clock = seconds.min(CLOCK_INCARNATION_MAX.into()) as u32;
+        self.incarnation = from_clock.max(self.incarnation + 1);
+    }
+
     /// Leaves an empty cluster. The next start discards the node's data, and joins an existing cluster.
     pub(crate) fn dissolve(&mut self) {
         (self.cluster, self.promise, self.only_joins) = (None, None, true);
@@ -78,7 +93,7 @@ impl Identity {
         self.only_joins && self.cluster.is_none() && self.promise.is_none()
     }
 
-    /// Returns the number of times the node has started.
+    /// Returns the number that identifies this start of the node.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         Incarnation(self.incarnation)
@@ -156,7 +171,7 @@ impl IdentityStore {
         self.identity.lock().cluster
     }
 
-    /// Returns the number of times the node has started.
+    /// Returns the number that identifies this start of the node.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.identity.lock().incarnation()

@@ -67,10 +67,17 @@ impl TurnStatus {
         }
     }
 
+    /// Returns the stall of a group, unless it has no running turn and the node's own stall explains it.
+    fn stall_of(&self, watch: &GroupWatch) -> Option<Stall> {
+        let stall = watch.stall()?;
+        let is_explained = stall.culprit.is_none() && self.router.condition().is_disk_stalled();
+        (!is_explained).then_some(stall)
+    }
+
     /// Logs new stalls, and decides the pending orders for which enough is known.
     pub(crate) fn check(&self) {
         for watch in self.watchdog.groups() {
-            if let Some(stall) = watch.stall() {
+            if let Some(stall) = self.stall_of(&watch) {
                 let mut logged = self.logged.lock();
                 let subject = (stall.unit, stall.culprit.clone());
                 if logged.insert(watch.group, subject.clone()) != Some(subject) {
@@ -137,7 +144,7 @@ impl TurnStatus {
     pub(super) fn problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
         for watch in self.watchdog.groups() {
-            if let Some(stall) = watch.stall() {
+            if let Some(stall) = self.stall_of(&watch) {
                 let text = format!("{STALLED}: {}", describe_stall(watch.group, &stall));
                 problems.push(Problem::error(KIND, text));
             }

@@ -54,6 +54,17 @@ impl Condition {
         matches!(self, Self::Withdrawn(_))
     }
 
+    /// Returns whether the node waits for its disk.
+    #[must_use]
+    pub const fn is_disk_stalled(self) -> bool {
+        match self {
+            Self::Healthy | Self::Alone => false,
+            Self::Slow(cause) | Self::Stuck(cause) | Self::Withdrawn(cause) => {
+                matches!(cause, Impairment::Log | Impairment::Store)
+            }
+        }
+    }
+
     /// Describes an impairment, with its error code.
     #[must_use]
     pub fn problem(self) -> Option<String> {

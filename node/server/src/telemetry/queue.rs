@@ -59,6 +59,8 @@ pub struct SinkCounts {
     /// The number of records lost to a full queue or a failed export.
     pub dropped: AtomicU64,
     queued_bytes: AtomicUsize,
+    /// Whether the last attempt has failed.
+    is_failing: AtomicBool,
 }
 
 /// The sending side of a queue.
@@ -87,7 +89,6 @@ impl<T: Send + 'static> Queue<T> {
                     node,
                     closing,
                     counts: shared,
-                    is_failing: false.into(),
                 };
                 Arc::new(exporter).run(queued).await;
             }
@@ -129,6 +130,10 @@ impl<T: Send + 'static> Queue<T> {
         }
     }
 
+    pub(super) fn is_failing(&self) -> bool {
+        self.counts.is_failing.load(Ordering::Relaxed)
+    }
+
     pub(super) fn is_closing(&self) -> bool {
         *self.is_closing.borrow()
     }
@@ -152,8 +157,6 @@ struct Exporter<E> {
     node: Resource,
     closing: watch::Receiver<bool>,
     counts: Arc<SinkCounts>,
-    /// Whether the last attempt has failed, so that an outage is logged once.
-    is_failing: AtomicBool,
 }
 
 impl<E: Encoder> Exporter<E> {
@@ -201,7 +204,10 @@ impl<E: Encoder> Exporter<E> {
         let mut backoff = BACKOFF_MIN;
         loop {
             let result = self.client.send(request).await;
-            let was_failing = self.is_failing.swap(result.is_err(), Ordering::Relaxed);
+            let was_failing = self
+                .counts
+                .is_failing
+                .swap(result.is_err(), Ordering::Relaxed);
             let failure = match result {
                 Ok(rejected) => return Some(rejected),
                 Err(failure) => failure,
