@@ -123,6 +123,8 @@ pub struct OutputEvent {
     pub number: u64,
     /// The id, cause and time of the message that carried the value.
     pub stamp: Stamp,
+    /// The shard time at which it was stored, in milliseconds.
+    pub time_ms: u64,
     /// The value.
     pub body: Body,
 }

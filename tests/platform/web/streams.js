@@ -27,7 +27,7 @@ export async function work(pause) {
   const decoded = source.pipeThrough(new TextEncoderStream()).pipeThrough(new TextDecoderStream());
   results.branches = await Promise.all(decoded.pipeThrough(upper).tee().map(drain));
 
-  // The queues of the library are reused once they are empty.
+  // A queue that has become empty is used again.
   let controller;
   const queued = new ReadableStream({ start: given => void (controller = given) }).getReader();
   results.rounds = [];

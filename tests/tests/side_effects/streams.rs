@@ -1,4 +1,4 @@
-//! A batch of chunks that needs several turns. The notation is that of `keys`.
+//! Work that needs several turns. The notation is that of `keys`.
 
 use cluster::record::InstanceStatus;
 
@@ -22,22 +22,30 @@ fn assert_requests(case: &mut Case, expected: &str) {
 }
 
 #[test]
-fn only_a_run_that_has_received_chunks_continues_in_another_turn() {
+fn the_work_after_any_input_continues_in_another_turn() {
     let body = "await stream(async () => { await busy(); seen.push('done') })";
-    assert_requests(&mut start(body, "c"), "stream:A done:B");
-    assert!(start(body, "p").pass(300).is_suspended());
-    let later = "await stream(() => {}); await busy(); seen.push('done')";
-    assert_requests(&mut start(later, "c"), "stream:A done:B");
+    for chunks_or_progress in ["c", "p"] {
+        assert_requests(&mut start(body, chunks_or_progress), "stream:A done:B");
+    }
+    let reply = "await ask('photo'); await busy(); seen.push('done')";
+    for large_or_small in ["L", "+"] {
+        assert_requests(&mut start(reply, large_or_small), "photo:A done:B");
+    }
+    assert_requests(&mut start("await busy(); seen.push('done')", ""), "done:A");
 }
 
 #[test]
-fn with_large_data_only_a_turn_that_exceeds_a_limit_is_divided() {
-    let body = "await ask('photo'); await busy(); seen.push('done')";
-    assert_requests(&mut start(body, "L"), "photo:A done:B");
-    assert!(start(body, "+").pass(300).is_suspended());
-    let kept =
-        "const photo = 'b'.repeat(3e6); await sleep(1); await busy(); seen.push(photo.length)";
-    assert_requests(&mut start(kept, ""), "3000000:A");
+fn a_stream_or_large_data_can_take_more_turns_than_other_work() {
+    let long = "for (let n = 0; n < 4; n++) await busy(); seen.push('done')";
+    let after_reply = format!("await ask('photo'); {long}");
+    assert!(start(&after_reply, "+").pass(300).is_suspended());
+    assert_requests(&mut start(&after_reply, "L"), "photo:A done:B");
+    let after_stream = format!("await stream(() => {{}}); {long}");
+    assert_requests(&mut start(&after_stream, "c"), "stream:A done:B");
+}
+
+#[test]
+fn a_turn_that_fits_its_limits_is_not_divided() {
     // The bug rolls back the whole turn, with its request.
     let fitting = "await ask('photo'); ask('early'); for (let n = 0; n < 4; n++) { burn(); await null; } seen[0].missing";
     assert_requests(&mut start(fitting, "L"), "photo:A");

@@ -395,5 +395,11 @@ predicates! {
         erases_in_batches,
         /// The spans of undos and of schedules have names, and a try contains its writes.
         names_all_spans,
+        /// Each job has the whole limits of a turn, and any turn that has exceeded one continues in another.
+        divides_all_turns,
+        /// The engine implements default streams, transforms and pipes.
+        has_native_streams,
+        /// A node can ask for the status of a reply without having the instance decoded.
+        tracks_owed_replies,
     }
 }

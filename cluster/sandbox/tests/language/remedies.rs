@@ -84,8 +84,9 @@ fn error_pages() -> Vec<Page> {
 
 fn last_worker(text: &str) -> Option<&str> {
     text.lines().rev().find_map(|line| {
-        let (name, _) = line.strip_prefix("export const ")?.split_once(" = act(")?;
-        Some(name)
+        let (name, value) = line.strip_prefix("export const ")?.split_once(" = ")?;
+        let mut definers = ["act(", "workflow(", "actor("].into_iter();
+        definers.any(|it| value.starts_with(it)).then_some(name)
     })
 }
 

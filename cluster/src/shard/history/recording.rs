@@ -360,6 +360,7 @@ impl Records {
             run: record.run,
             number,
             stamp,
+            time_ms: self.now_ms,
             body,
         }));
         Ok(())

@@ -106,6 +106,18 @@ impl Listener {
         self.events.as_mut()?.try_next().ok()
     }
 
+    /// Skips the short intervals between polls, if a local replica publishes events.
+    pub(super) fn poll_rarely(&mut self) {
+        if self.events.is_some() {
+            self.backoff = Backoff::new(FALLBACK_POLL_MAX, FALLBACK_POLL_MAX);
+        }
+    }
+
+    /// Waits for an event. Returns `None` if the caller has to rely on the polls of another listener.
+    pub(super) async fn next_event(&mut self) -> Option<ShardEvent> {
+        self.events.as_mut()?.next().await.ok()
+    }
+
     /// Waits for an event or for the next time to poll.
     pub(crate) async fn next(&mut self, deadline: Instant) -> Wakeup {
         let Some(at) = self.backoff.next(deadline) else {

@@ -7,14 +7,15 @@ use cluster::message::{Body, error_fields};
 use cluster::record::{Failure, InstanceStatus, shown_status};
 use cluster_raft::state_machine::events::Topic;
 use tokio::time::Instant;
-use transport::{Address, MessageId};
+use transport::{Address, MessageId, ShardId};
+use vm::Semantics;
 
 use super::error::HANDLER_FAILED;
 use super::listen::{Listener, Wakeup};
-use super::queries::Reply;
-use super::reply_status::ReplyStatus;
+use super::queries::{ExpectedReply, Reply};
+use super::reply_status::{Expectation, ReplyStatus};
 use super::waits::WAIT_MAX;
-use super::{Admitted, Gateway, GatewayError, outcomes};
+use super::{Admitted, Consistency, Gateway, GatewayError, outcomes};
 
 /// The result of waiting for a reply.
 #[derive(Debug)]
@@ -79,14 +80,43 @@ impl Gateway {
     ) -> Result<Option<Replied>, GatewayError> {
         let (id, instance) = (admitted.receipt.message, &admitted.receipt.instance);
         let at = instance.clone().unwrap_or_else(|| admitted.to.clone());
-        self.reply_to(id, at, admitted.listener.take()).await
+        let expectation = Expectation {
+            // The first request with an idempotency key may not have asked for a reply.
+            is_requested: admitted.asks && !admitted.is_duplicate(),
+            owed_at: None,
+        };
+        self.follow_reply(id, at, expectation, admitted.listener.take())
+            .await
     }
 
     /// Like [`Gateway::wait_for_reply`], for a message that was sent to `at` earlier.
     pub async fn reply_to(
         &self,
         id: MessageId,
+        at: Address,
+    ) -> Result<Option<Replied>, GatewayError> {
+        self.follow_reply(id, at, Expectation::default(), None)
+            .await
+    }
+
+    async fn read_reply(
+        &self,
+        shard: ShardId,
+        query: ExpectedReply,
+        consistency: Consistency,
+    ) -> Result<ReplyStatus, GatewayError> {
+        if self.supports(Semantics::tracks_owed_replies) {
+            self.query_shard(shard, query, consistency).await
+        } else {
+            self.query_shard(shard, Reply(query.0), consistency).await
+        }
+    }
+
+    async fn follow_reply(
+        &self,
+        id: MessageId,
         mut at: Address,
+        mut expectation: Expectation,
         listener: Option<Listener>,
     ) -> Result<Option<Replied>, GatewayError> {
         let deadline = Instant::now() + WAIT_MAX;
@@ -95,8 +125,10 @@ impl Gateway {
         let listener = listener.filter(|listener| listener.is_of(shard, &topic));
         let mut listener = listener.unwrap_or_else(|| self.listen(shard, topic.clone()));
         let mut consistency = listener.initial_consistency();
+        let mut ends: Option<Listener> = None;
         loop {
-            match self.query_shard(shard, Reply(id), consistency).await? {
+            let query = ExpectedReply(id, expectation);
+            match self.read_reply(shard, query, consistency).await? {
                 ReplyStatus::Reply(body) => return Replied::of(body).map(Some),
                 ReplyStatus::Completed(result) => {
                     return Ok(Some(Replied::Value(result.unwrap_or_default())));
@@ -115,12 +147,24 @@ impl Gateway {
                     consistency = listener.initial_consistency();
                     continue;
                 }
+                ReplyStatus::Owed(step) => {
+                    expectation.owed_at = Some(step);
+                    // A method that waits ends with its reply or with its run, and both publish an event.
+                    if ends.is_none() && consistency == Consistency::Linearisable {
+                        ends = Some(self.listen(shard, Topic::Ends(at.clone())));
+                        listener.poll_rarely();
+                    }
+                }
                 ReplyStatus::Routed(_) | ReplyStatus::Pending => {}
             }
-            consistency = match listener.next(deadline).await {
+            let wakeup = tokio::select! {
+                wakeup = listener.next(deadline) => wakeup,
+                Some(event) = async { ends.as_mut()?.next_event().await } => Wakeup::Event(event),
+            };
+            consistency = match wakeup {
                 // The local replica published the event, so a local read sees the change.
                 Wakeup::Event(_) => listener.initial_consistency(),
-                Wakeup::Poll => super::Consistency::Linearisable,
+                Wakeup::Poll => Consistency::Linearisable,
                 Wakeup::TimedOut => return Ok(None),
             };
         }

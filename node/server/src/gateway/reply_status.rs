@@ -26,6 +26,17 @@ pub enum ReplyStatus {
     Ended(InstanceStatus, Option<Failure>),
     /// A reply may still come.
     Pending,
+    /// The run has processed the message, and after this step it still owes the reply.
+    Owed(u64),
+}
+
+/// What a waiting client knows about its reply. It saves decoding the instance, whose cost grows with its size.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Expectation {
+    /// Whether the message has asked for a reply, which a method then always gives.
+    pub is_requested: bool,
+    /// The step after which the run was last seen to owe the reply.
+    pub owed_at: Option<u64>,
 }
 
 /// Returns the status of the reply to message `id`.
@@ -33,8 +44,11 @@ pub(super) fn reply_status(
     gateway: &Gateway,
     reader: &dyn StateRead,
     id: MessageId,
+    expectation: Expectation,
 ) -> Result<ReplyStatus, QueryError> {
-    with_reply(reader, id, || status_without_reply(gateway, reader, id))
+    with_reply(reader, id, || {
+        status_without_reply(gateway, reader, id, expectation)
+    })
 }
 
 /// Returns the stored reply if there is one, and otherwise the result of `status`.
@@ -47,7 +61,10 @@ fn with_reply(
         return Ok(ReplyStatus::Reply(reply));
     }
     let status = status()?;
-    if matches!(status, ReplyStatus::Pending | ReplyStatus::Routed(_)) {
+    if matches!(
+        status,
+        ReplyStatus::Pending | ReplyStatus::Owed(_) | ReplyStatus::Routed(_)
+    ) {
         return Ok(status);
     }
     // The reads are not one snapshot. If the worker replied in between, it now looks as if it never would.
@@ -58,6 +75,7 @@ fn status_without_reply(
     gateway: &Gateway,
     reader: &dyn StateRead,
     id: MessageId,
+    expectation: Expectation,
 ) -> Result<ReplyStatus, QueryError> {
     let Some(record) = query::message(reader, id)? else {
         return Ok(ReplyStatus::Pending);
@@ -78,6 +96,12 @@ fn status_without_reply(
     ) {
         return Ok(ReplyStatus::Refused(Box::new(record)));
     }
+    if let Some(summary) = query::instance_without_snapshot(reader, &record.to)?
+        && summary.run == run
+        && is_known_to_owe(gateway, reader, &summary, expectation)?
+    {
+        return Ok(ReplyStatus::Owed(summary.step));
+    }
     let Some(view) = query::instance(reader, &record.to)? else {
         return Ok(ReplyStatus::Pending);
     };
@@ -88,6 +112,29 @@ fn status_without_reply(
         return Ok(no_reply(view.status, reason));
     }
     Ok(of_run(view))
+}
+
+/// Returns whether a run owes a reply, if that can be decided without its snapshot.
+fn is_known_to_owe(
+    gateway: &Gateway,
+    reader: &dyn StateRead,
+    summary: &InstanceView,
+    expectation: Expectation,
+) -> Result<bool, QueryError> {
+    if summary.status != InstanceStatus::Running {
+        return Ok(false);
+    }
+    if expectation.owed_at == Some(summary.step) {
+        return Ok(true);
+    }
+    let decode = || query::decoded_program(reader, summary.program);
+    let program = gateway.programs.get(summary.program, decode)?;
+    let Some(worker) = program.as_ref().and_then(|it| it.worker(&summary.worker)) else {
+        return Ok(false);
+    };
+    let is_accepted_call = expectation.is_requested || expectation.owed_at.is_some();
+    // Only a daemon without methods can drop a call and continue.
+    Ok(!worker.options.daemon || worker.class().is_some() && is_accepted_call)
 }
 
 /// Returns the status for a run that did not fail but will never reply.
@@ -154,7 +201,7 @@ fn why_no_reply(
 fn of_run(view: InstanceView) -> ReplyStatus {
     let is_defined = |result: &Body| !matches!(result.data(), Ok(vm::Data::Undefined));
     match view.status {
-        InstanceStatus::Running => ReplyStatus::Pending,
+        InstanceStatus::Running => ReplyStatus::Owed(view.step),
         InstanceStatus::Completed => match view.result.filter(is_defined) {
             Some(result) => ReplyStatus::Completed(Some(result)),
             None => no_reply(view.status, "the run ended without a `reply` or a result"),

@@ -104,6 +104,8 @@ pub struct Admitted {
     pub first: Option<MessageId>,
     /// Whether the request requires an existing run.
     pub existing: bool,
+    /// Whether the request is a message that asks for a reply.
+    pub asks: bool,
     /// A listener for the event that the client awaits. It is created before the proposal, so that no event is missed.
     pub listener: Option<Listener>,
 }

@@ -118,6 +118,7 @@ impl Gateway {
         let admitted = self.admit(&call.to, &call.delivery, stamp, command).await?;
         Ok(Admitted {
             existing: call.existing,
+            asks: asks && !call.from_subscription,
             ..admitted
         })
     }
@@ -342,6 +343,7 @@ impl Gateway {
                 receipt,
                 first: None,
                 existing: false,
+                asks: false,
                 listener,
             }),
             Outcome::Rejected(refusal) => Err(GatewayError::Refused(refusal)),

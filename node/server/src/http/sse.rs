@@ -17,7 +17,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use cluster_raft::state_machine::events::Topic;
+use cluster_raft::state_machine::events::{ShardEvent, Topic};
 use futures::{Stream, StreamExt};
 use serde::Serialize;
 use tokio::time::Instant;
@@ -82,6 +82,11 @@ pub(super) trait Source: Send + 'static {
         from: u64,
         limit: usize,
     ) -> impl Future<Output = Result<Vec<(u64, Option<Event>)>, GatewayError>> + Send;
+
+    /// Returns the item that a shard's event announces, if the event contains all of it.
+    fn item_of(&self, _: &ShardEvent) -> Option<(u64, Option<Event>)> {
+        None
+    }
 }
 
 /// The behaviour of a stream when a run of the instance ends.
@@ -129,6 +134,8 @@ pub(super) fn respond<S: Source + Sync>(
         ends,
         end_listener,
         may_have_ended: true,
+        is_caught_up: false,
+        arrived: None,
         announced: None,
         is_closed: false,
     };
@@ -164,6 +171,10 @@ struct Live<S> {
     end_listener: Option<Listener>,
     /// Whether the run's status must be read. A new item alone is no reason to.
     may_have_ended: bool,
+    /// Whether the listener will announce every item from `from` on, so that the store need not be read.
+    is_caught_up: bool,
+    /// The next item, which has arrived with its event.
+    arrived: Option<(u64, Option<Event>)>,
     /// The latest run whose end was sent.
     announced: Option<String>,
     is_closed: bool,
@@ -205,6 +216,7 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Bytes> {
                 Step::End(event) => return Some((event, live)),
                 Step::Reserve(bytes) => {
                     live.limit = 1;
+                    live.is_caught_up = false;
                     live.reserved = Some(BUDGET.charge(bytes).await);
                 }
                 Step::Wait => live.await_events().await,
@@ -216,6 +228,12 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Bytes> {
 
 impl<S: Source + Sync> Live<S> {
     async fn read(&mut self) -> Step {
+        if let Some(item) = self.arrived.take() {
+            return self.keep(vec![item]);
+        }
+        if self.is_caught_up && !self.may_have_ended {
+            return Step::Wait;
+        }
         // Check the status first, so that the read includes the run's last items.
         let end = Box::pin(self.ended_run()).await;
         let events = self.source.events(self.from, self.limit).await;
@@ -317,10 +335,24 @@ impl<S: Source + Sync> Live<S> {
             }
         };
         let mut leaving = self.context.leaving.clone();
-        tokio::select! {
-            wakeup = self.listener.next(deadline) => self.may_have_ended |= !matches!(wakeup, Wakeup::Event(_)),
-            _ = end => self.may_have_ended = true,
-            _ = leaving.changed() => {}
+        let wakeup = tokio::select! {
+            wakeup = self.listener.next(deadline) => wakeup,
+            _ = end => Wakeup::Poll,
+            _ = leaving.changed() => Wakeup::Poll,
+        };
+        self.is_caught_up = false;
+        let Wakeup::Event(event) = wakeup else {
+            self.may_have_ended = true;
+            return;
+        };
+        // An earlier item has been read from the store. Before a later one, some must still be.
+        if let Some(item) = self
+            .source
+            .item_of(&event)
+            .filter(|(number, _)| *number <= self.from)
+        {
+            self.is_caught_up = true;
+            self.arrived = (item.0 == self.from).then_some(item);
         }
     }
 }

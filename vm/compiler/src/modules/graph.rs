@@ -54,6 +54,8 @@ pub(crate) struct Graph {
     pub(crate) compiles_templates: bool,
     /// Whether the scheduler has the operations with which a step resends a request.
     pub(crate) can_resend_requests: bool,
+    /// Whether the engine implements streams.
+    pub(crate) has_native_streams: bool,
     /// The imports of Node.js modules, by file and specifier. They are resolved with the runtime's files.
     pub(crate) built_ins: Vec<(usize, String)>,
     /// The files that import `upgrade`, which is no global of any edition.
@@ -163,6 +165,7 @@ impl Graph {
         loader.graph.has_platform = files.semantics().has_platform();
         loader.graph.records_spans = files.semantics().records_spans();
         loader.graph.compiles_templates = files.semantics().compiles_templates();
+        loader.graph.has_native_streams = files.semantics().has_native_streams();
         loader.graph.can_resend_requests = files.semantics().resends_requests();
         loader.resolver.has_platform = loader.graph.has_platform;
         let location = Location {

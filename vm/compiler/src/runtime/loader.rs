@@ -13,6 +13,10 @@ use super::{generated, released};
 use crate::modules::{FileFormat, FileKind, Graph, normalize};
 use crate::syntax::requests;
 
+/// The classes of streams, and their replacement for a semantics version whose engine has no streams.
+const NATIVE_STREAMS: &str = "web/streams/index.ts";
+const POLYFILLED_STREAMS: &str = "web/streams/polyfill.ts";
+
 pub(super) struct Loader<'g> {
     graph: &'g mut Graph,
     mentions: &'g Mentions,
@@ -96,6 +100,9 @@ impl<'g> Loader<'g> {
             None if specifier.starts_with('.') => normalize(&format!("{path}/../{specifier}")),
             None => format!("node:{specifier}.cjs"),
         };
+        if target == NATIVE_STREAMS && !self.graph.has_native_streams {
+            return self.redirect(file, specifier, POLYFILLED_STREAMS);
+        }
         self.redirect(file, specifier, &target);
     }
 

@@ -157,7 +157,7 @@ pub mod wait {
 
 /// The further slots of the timer's terms that stand for a run's continuation.
 pub mod continuation {
-    /// The record of the jobs that have not run, if there are any.
+    /// The record of the jobs that have not run, if there are any. Its `word` is the number of turns that they have earned.
     pub const JOBS: usize = super::wait::DETAIL;
     /// The number of earlier turns since the job queue was last empty.
     pub const TURNS: usize = 5;

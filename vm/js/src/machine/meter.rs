@@ -27,6 +27,14 @@ impl Meter {
         u64::try_from(self.base.saturating_add(i64::from(counted))).unwrap_or(0)
     }
 
+    /// Sets the count to zero, and returns what it was.
+    #[inline]
+    pub(super) fn restart(&mut self, counted: u32) -> u64 {
+        let used = self.used(counted);
+        self.base = -i64::from(counted);
+        used
+    }
+
     /// Charges extra work. Returns false if the limit is exceeded.
     #[inline]
     pub(super) fn add(&mut self, instructions: u64) -> bool {

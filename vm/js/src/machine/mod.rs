@@ -5,6 +5,7 @@
 //! usable, with its heap unchanged.
 
 mod arithmetic;
+mod budget;
 mod calls;
 mod comparison;
 mod conversion;
@@ -80,6 +81,8 @@ pub struct Machine<'p> {
     scanned: Cell<u64>,
     allocated_bytes: u64,
     regex_steps: u64,
+    /// The part of the turn's resources that no longer counts towards the limits.
+    earlier: budget::Earlier,
     /// The registers and operands of all active calls.
     stack: stack::Stack<'p>,
     /// The greatest stack height so far. Only growth beyond it counts against the memory limit.
@@ -142,6 +145,7 @@ impl<'p> Machine<'p> {
             scanned: Cell::new(0),
             allocated_bytes: 0,
             regex_steps: 0,
+            earlier: budget::Earlier::default(),
             stack: std::mem::take(&mut reused.calls.stack),
             stack_peak: 0,
             frames: std::mem::take(&mut reused.calls.frames),
@@ -155,16 +159,6 @@ impl<'p> Machine<'p> {
             thrown: Value::Undefined,
             state: standard::State::new(),
             buffers,
-        }
-    }
-
-    /// Returns the resources used so far.
-    #[inline]
-    pub fn used(&self) -> Used {
-        Used {
-            instructions: self.meter.used(self.frame.counted()),
-            allocated_bytes: self.allocated_bytes,
-            regex_steps: self.regex_steps,
         }
     }
 

@@ -84,7 +84,7 @@ impl<'p> Machine<'p> {
             }
         };
         from.is_anchored |= program.starts_at_beginning && self.shares_text(text.len());
-        let (limits, used) = (self.limits, self.used());
+        let (limits, used) = (self.limits, self.used_since_renewal());
         let mut budget = Budget {
             steps: limits.turn_regex_steps.saturating_sub(used.regex_steps),
             bytes: limits

@@ -71,7 +71,7 @@ impl Machine<'_> {
     #[inline]
     pub fn cost(&self) -> u64 {
         let steps = if self.semantics.meters_all_work() {
-            self.scanned.get().saturating_sub(FREE_STEPS)
+            (self.scanned.get().saturating_add(self.earlier.scanned)).saturating_sub(FREE_STEPS)
         } else {
             0
         };

@@ -1,13 +1,12 @@
-//! Divides the work that a stream or large data causes over several turns, so that the size of a batch never decides
-//! whether a run succeeds.
+//! Divides long work over several turns, so that the size of a batch never decides whether a run succeeds.
 //!
-//! Once a turn has used its share of a limit, it ends after the current job. The remaining jobs are stored as the run's
+//! Each job may use the whole limits. A turn that has exceeded one ends after the job. The remaining jobs are stored as the run's
 //! *continuation*, which a timer without delay resumes. An input that arrives first is held behind those jobs, as
 //! JavaScript requires: a reply must not overtake the job that has already given up waiting for it.
 
 use std::collections::VecDeque;
 
-use super::{Abort, Scheduler, Setting, Step};
+use super::{Abort, Scheduler, Setting, Step, legacy_division};
 use crate::protocol::{End, Input, reserved};
 use crate::tasks::table::Timer;
 use js::data::Data;
@@ -18,9 +17,14 @@ use js::image::{Class, Flags, HeapNode, Payload, Slot};
 use js::limits::Limits;
 
 /// The number of turns after which jobs that keep causing others count as an endless loop.
+const TURNS_MIN: u32 = 32;
+/// The same for a run with a stream or large data, and the most that jobs can [earn](Scheduler::earn_turn).
 const TURNS_MAX: u32 = 1000;
 
-/// The sizes of a reply and of a state from which a turn may be divided, although the run has received no stream.
+/// A job is long once it has used this fraction of a limit.
+const LONG_JOB_DIVISOR: u64 = 16;
+
+/// The sizes from which a reply and a state count as large data.
 const LARGE_REPLY_BYTES: u32 = 256 << 10;
 const LARGE_STATE_BYTES: u64 = 2 << 20;
 
@@ -30,16 +34,17 @@ const IS_PROGRESS: u32 = 1;
 /// The state of a turn that may end before its jobs do, or that has found a continuation.
 #[derive(Default)]
 pub(super) struct Backlog {
-    /// Whether the turn may end before its jobs do.
-    is_divisible: bool,
+    /// The number of turns that the jobs can take without earning any.
+    allowed_turns: u32,
+    earned_turns: u32,
+    /// The number of earlier turns since the job queue was last empty.
+    turns: u32,
     /// Whether the run has received a stream.
     has_streamed: bool,
     /// Whether the turn has taken over a continuation, during which messages may have been deferred.
     pub(super) is_resumed: bool,
     /// The inputs that wait for the jobs, oldest first.
     held: VecDeque<HeapId>,
-    /// The number of earlier turns since the job queue was last empty.
-    turns: u32,
 }
 
 fn has_chunks(input: &Input) -> bool {
@@ -56,42 +61,54 @@ fn is_decision(setting: &Setting<'_>, input: &Input) -> bool {
 }
 
 impl Backlog {
-    /// A turn that begins with a message is never divided, because its failure must be able to reject that message.
+    /// Returns `None` if the turn cannot be divided under its semantics version.
     #[inline]
-    pub(super) fn of(setting: &Setting<'_>, input: &Input) -> Option<Box<Backlog>> {
-        let tasks = setting.tasks?;
-        let root = tasks.node(tasks.root)?;
-        let divides = setting.context.semantics.divides_turns();
-        let has_streamed = root.has(Flags::HAS_STREAMED) || divides && has_chunks(input);
-        let is_message = matches!(input, Input::Message { .. }) && !is_decision(setting, input);
-        let has_large_data = divides
-            && !is_message
-            && (tasks.image.stored_bytes() >= LARGE_STATE_BYTES || is_large_reply(input));
-        let is_resumed = tasks.table().continuation().is_some();
-        (has_streamed || has_large_data || is_resumed).then(|| {
-            Box::new(Backlog {
-                is_divisible: !is_message,
-                has_streamed,
+    pub(super) fn of(setting: &Setting<'_>, input: &Input) -> Option<Backlog> {
+        let semantics = setting.context.semantics;
+        let Some(tasks) = setting.tasks else {
+            return semantics.divides_all_turns().then(|| Backlog {
+                allowed_turns: TURNS_MIN,
                 ..Backlog::default()
-            })
+            });
+        };
+        let divides = semantics.divides_turns();
+        let has_streamed =
+            tasks.node(tasks.root)?.has(Flags::HAS_STREAMED) || divides && has_chunks(input);
+        let has_large_data = || {
+            divides && (tasks.image.stored_bytes() >= LARGE_STATE_BYTES || is_large_reply(input))
+        };
+        // An endless loop must be able to reject the message that has caused it, which only its first turn can.
+        let is_message = matches!(input, Input::Message { .. }) && !is_decision(setting, input);
+        let allowed_turns = if is_message {
+            0
+        } else if has_streamed || has_large_data() {
+            TURNS_MAX
+        } else if semantics.divides_all_turns() {
+            TURNS_MIN
+        } else if tasks.table().continuation().is_some() {
+            TURNS_MAX
+        } else {
+            0
+        };
+        let is_needed = semantics.divides_all_turns()
+            || allowed_turns > 0
+            || has_streamed
+            || tasks.table().continuation().is_some();
+        is_needed.then(|| Backlog {
+            allowed_turns,
+            has_streamed,
+            ..Backlog::default()
         })
     }
 
-    /// Returns the part of a limit after which the turn ends. Without a stream that is all of it, so that a turn which
-    /// fits its limits stays atomic.
-    fn share(&self, limit: u64) -> u64 {
-        if self.has_streamed { limit / 2 } else { limit }
+    /// Returns the limits of the turn, if they are not those of its context.
+    pub(super) fn limits(&self, setting: &Setting<'_>) -> Option<Limits> {
+        let is_raised = self.allowed_turns > 0 && !setting.context.semantics.divides_all_turns();
+        is_raised.then(|| legacy_division::raised(setting.context.limits, self.has_streamed))
     }
 
-    /// Returns the limits with which the last job of a turn still has all of `limits` to itself.
-    pub(super) fn raised(&self, limits: &Limits) -> Option<Limits> {
-        let raise = |limit: u64| limit.saturating_add(self.share(limit));
-        self.is_divisible.then(|| Limits {
-            turn_instructions: raise(limits.turn_instructions),
-            turn_regex_steps: raise(limits.turn_regex_steps),
-            turn_allocated_bytes: raise(limits.turn_allocated_bytes),
-            ..limits.clone()
-        })
+    fn has_turns_left(&self) -> bool {
+        self.turns < TURNS_MAX.min(self.allowed_turns + self.earned_turns)
     }
 }
 
@@ -158,6 +175,7 @@ impl<'p> Scheduler<'_, 'p> {
             self.machine.restore_jobs(jobs)?;
             self.machine.state.is_timer_turn = is_timer_turn;
             self.backlog().turns = turns as u32 + 1;
+            self.backlog().earned_turns = self.machine.node(jobs).word.min(TURNS_MAX);
         }
         self.backlog().is_resumed = true;
         Ok(held)
@@ -179,36 +197,65 @@ impl<'p> Scheduler<'_, 'p> {
         postcard::from_bytes(&bytes).ok()
     }
 
-    /// Returns whether the turn should end before its next job.
-    pub(super) fn must_yield(&self) -> bool {
+    /// Implements the operation `earnTurn`: allows the jobs another turn, for work that would have had one if it had arrived
+    /// alone. Returns whether the current job is long, so that this work should get a job of its own.
+    pub(super) fn earn_turn(&mut self) -> bool {
+        if let Some(backlog) = &mut self.changes.backlog {
+            backlog.earned_turns = TURNS_MAX.min(backlog.earned_turns + 1);
+        }
+        let limits = self.setting.context.limits;
+        let used = self.machine.used_since_renewal();
+        used.instructions > limits.turn_instructions / LONG_JOB_DIVISOR
+            || used.allocated_bytes > limits.turn_allocated_bytes / LONG_JOB_DIVISOR
+            || used.regex_steps > limits.turn_regex_steps / LONG_JOB_DIVISOR
+            || self.changes.job_sends() > limits.turn_sends / LONG_JOB_DIVISOR
+    }
+
+    /// Prepares for the next job. Returns false if the turn should end before it.
+    #[inline]
+    pub(super) fn begin_job(&mut self) -> bool {
         let Some(backlog) = &self.changes.backlog else {
-            return false;
+            return true;
         };
-        let (limits, used) = (self.setting.context.limits, self.machine.used());
-        let is_spent = self.machine.cost() > backlog.share(limits.turn_instructions)
-            || used.allocated_bytes > backlog.share(limits.turn_allocated_bytes)
-            || used.regex_steps > backlog.share(limits.turn_regex_steps)
-            || self.changes.sends > backlog.share(limits.turn_sends);
-        is_spent
-            && backlog.is_divisible
-            && backlog.turns < TURNS_MAX
-            && self.machine.has_jobs()
+        let divides_all = self.setting.context.semantics.divides_all_turns();
+        if self.has_exceeded_limits(backlog.has_streamed && !divides_all) {
             // Only the turn that throws a bug can tell whether the script catches it.
-            && self.machine.pending_engine_error().is_none()
+            let can_yield =
+                backlog.has_turns_left() && self.machine.pending_engine_error().is_none();
+            return !(can_yield && self.machine.has_jobs());
+        }
+        if divides_all {
+            self.machine.renew_limits();
+            self.changes.earlier_sends = self.changes.sends;
+        }
+        true
+    }
+
+    #[inline]
+    fn has_exceeded_limits(&self, is_halved: bool) -> bool {
+        let share = |limit: u64| legacy_division::share(limit, is_halved);
+        let limits = self.setting.context.limits;
+        let used = self.machine.used();
+        self.machine.cost() > share(limits.turn_instructions)
+            || used.allocated_bytes > share(limits.turn_allocated_bytes)
+            || used.regex_steps > share(limits.turn_regex_steps)
+            || self.changes.sends > share(limits.turn_sends)
     }
 
     /// Stores the jobs and the held inputs that remain at the end of a turn.
     pub(super) fn store_continuation(&mut self, end: &End) -> Result<(), Trap> {
-        let (held, turns) = (
-            std::mem::take(&mut self.backlog().held),
-            self.backlog().turns,
-        );
+        let held = std::mem::take(&mut self.backlog().held);
+        let turns = self.backlog().turns;
         if *end != End::Waiting || held.is_empty() && !self.machine.has_jobs() {
             return Ok(());
         }
         self.update_waits()?;
         let mut terms = HeapNode::internal(Class::Wait, []).with_word(wait::TIMER);
-        terms.set_slot(continuation::JOBS, self.machine.store_jobs()?);
+        let jobs = self.machine.store_jobs()?;
+        if let Some(jobs) = jobs {
+            self.machine.node_mut(jobs).word = self.backlog().earned_turns;
+        }
+        terms.set_slot(continuation::JOBS, jobs);
         terms.set_slot(continuation::TURNS, f64::from(turns));
         terms.set_slot(
             continuation::IS_TIMER_TURN,

@@ -252,7 +252,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Adds an effect that counts against the `turn_sends` limit.
     pub(super) fn emit(&mut self, effect: Effect) -> Result<(), Trap> {
         self.changes.sends += 1;
-        if self.changes.sends > self.machine.limits.turn_sends {
+        if self.changes.job_sends() > self.machine.limits.turn_sends {
             return Err(self
                 .machine
                 .limit_exceeded(codes::LIMIT_SENDS, Limit::TurnSends));

@@ -14,6 +14,7 @@ mod handler_ends;
 mod handlers;
 mod host;
 mod keys;
+mod legacy_division;
 mod messages;
 mod methods;
 mod module_timers;
@@ -128,6 +129,8 @@ struct Changes {
     timers: u64,
     calls: u64,
     sends: u64,
+    /// The part of `sends` from before the current job.
+    earlier_sends: u64,
     effects: Vec<Effect>,
     /// The labels of requests and children, by the position of their effect.
     labels: smallvec::SmallVec<[(usize, requests::Label); 1]>,
@@ -172,8 +175,8 @@ struct Changes {
     /// Whether a restart cannot repeat this turn with another result.
     is_input_final: bool,
     is_killed: bool,
-    /// Set if the run has received a stream.
-    backlog: Option<Box<Backlog>>,
+    /// Set if the turn can be divided.
+    backlog: Option<Backlog>,
     timeout: Timeout,
 }
 
@@ -194,6 +197,7 @@ impl Changes {
             timers: core.timers,
             calls: core.calls,
             sends: 0,
+            earlier_sends: 0,
             effects: Vec::new(),
             labels: Default::default(),
             notes: Notes::new(),
@@ -228,8 +232,14 @@ impl Changes {
     /// Notes how the turn treats its input. Returns its limits, if they are not those of its context.
     #[inline]
     fn prepare(&mut self, setting: &Setting<'_>, input: &Input, on_bug: OnBug) -> Option<Limits> {
-        (self.on_bug, self.backlog) = (on_bug, Backlog::of(setting, input));
-        self.backlog.as_ref()?.raised(setting.context.limits)
+        self.on_bug = on_bug;
+        self.backlog = Backlog::of(setting, input);
+        self.backlog.as_ref()?.limits(setting)
+    }
+
+    /// Returns the sends that count towards their limit.
+    fn job_sends(&self) -> u64 {
+        self.sends - self.earlier_sends
     }
 
     /// Returns whether the run now waits, for at least a while, with no work in progress.
@@ -503,7 +513,7 @@ fn run_jobs<'p>(
         if !machine.state.events.is_empty() {
             host.schedule(machine, |scheduler| scheduler.after_job())?;
         }
-        if has_backlog && host.schedule(machine, |scheduler| scheduler.must_yield()) {
+        if has_backlog && !host.schedule(machine, |scheduler| scheduler.begin_job()) {
             return Ok(Ok(()));
         }
         let ran = machine.run_job();

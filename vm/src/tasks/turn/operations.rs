@@ -32,6 +32,7 @@ impl<'p> Scheduler<'_, 'p> {
             "beginFrame" => self.begin_frame(first),
             "beginTask" => self.begin_task(first, &text_of(&second), third),
             "awaitOperator" => self.await_operator(first, second, third),
+            "earnTurn" => Ok(self.earn_turn().into()),
             "awaitUpgrade" => self.await_upgrade(),
             "suspendTurn" => Ok(self.request_bug(&first).into()),
             "calledBug" => Ok(self.called_bug(&first)),

@@ -56,7 +56,7 @@ use transport::{Address, HybridTime, MessageId, Namespace, ShardId};
 use super::Gateway;
 use super::queries::migration_preview::PreviewPage;
 use super::queries::select::{Select, Selected};
-use super::reply_status::{ReplyStatus, reply_status};
+use super::reply_status::{Expectation, ReplyStatus, reply_status};
 use callers::OldCallers;
 pub use isolation::{Backlogs, Gates, QuotaUsage, StoredBytes};
 pub use listing::{
@@ -284,7 +284,19 @@ query!(Frame -> Option<(u64, FrameRecord)>, tags(12, 11), |this, _, reader| {
 pub struct Reply(pub MessageId);
 
 query!(Reply -> ReplyStatus, tags(13, 13), |this, gateway, reader| {
-    reply_status(gateway, reader, this.0)
+    // Earlier releases do not know the status `Owed`.
+    Ok(match reply_status(gateway, reader, this.0, Expectation::default())? {
+        ReplyStatus::Owed(_) => ReplyStatus::Pending,
+        status => status,
+    })
+});
+
+/// Like [`Reply`], for a client that waits. Requires `Semantics::tracks_owed_replies`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ExpectedReply(pub MessageId, pub Expectation);
+
+query!(ExpectedReply -> ReplyStatus, tags(243, 243), |this, gateway, reader| {
+    reply_status(gateway, reader, this.0, this.1)
 });
 
 /// Counts one page of a worker's running instances by program, and optionally previews their migration.

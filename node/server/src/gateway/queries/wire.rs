@@ -143,7 +143,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
     one_of! {
         Instance Instances History Output Computed Message Story Serving Program DeadLetters Sent Received Frame
         Missed WaitsFor Suspects CountWaits FindWaiting WaitingRows
-        Reply PreviewMigration CheckMigration InstancesByStatus Counts LastUntil StepTime
+        Reply ExpectedReply PreviewMigration CheckMigration InstancesByStatus Counts LastUntil StepTime
         Backlogs QuotaUsage StoredBytes Gates
         LimitsSince TimeZonesSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
         ScheduledRun Requests InterimCondition

@@ -75,7 +75,7 @@ async fn outcome(
         && let Some(known) = &known
     {
         let to = known.record.to.clone();
-        match limit.apply(gateway.reply_to(id, to, None)).await? {
+        match limit.apply(gateway.reply_to(id, to)).await? {
             Some(Replied::Value(body)) => reply = Some(outcomes::value(&body)?),
             Some(Replied::Threw(error)) => {
                 let outcome = Outcome {

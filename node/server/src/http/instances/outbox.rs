@@ -12,7 +12,7 @@ use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use cluster::query::OutputPage;
 use cluster::record::OutputRecord;
-use cluster_raft::state_machine::events::Topic;
+use cluster_raft::state_machine::events::{ShardEvent, Topic};
 use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
@@ -153,6 +153,15 @@ pub(in crate::http) struct Reader {
 }
 
 impl Reader {
+    /// Encodes a value for a stream, unless the filter rejects it.
+    fn event(&self, number: u64, record: &OutputRecord) -> Option<Event> {
+        if !self.matches(record) {
+            return None;
+        }
+        let message = views::output(number, record, self.incarnation).ok()?;
+        Event::json(&message.id, &message)
+    }
+
     pub(super) async fn read_page(
         &self,
         from: u64,
@@ -201,19 +210,23 @@ impl sse::Source for Reader {
         from: u64,
         limit: usize,
     ) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
-        let event = |number: u64, record: &OutputRecord| {
-            let message = views::output(
-                number,
-                Some(record).filter(|record| self.matches(record))?,
-                self.incarnation,
-            )
-            .ok()?;
-            Event::json(&message.id, &message)
-        };
         let items = self.read(from, limit).await?;
         Ok(items
             .iter()
-            .map(|(number, record)| (*number, event(*number, record)))
+            .map(|(number, record)| (*number, self.event(*number, record)))
             .collect())
+    }
+
+    fn item_of(&self, event: &ShardEvent) -> Option<(u64, Option<Event>)> {
+        let ShardEvent::Output(output) = event else {
+            return None;
+        };
+        let record = OutputRecord {
+            run: output.run,
+            stamp: output.stamp.clone(),
+            time_ms: output.time_ms,
+            body: output.body.clone(),
+        };
+        Some((output.number, self.event(output.number, &record)))
     }
 }

@@ -4,7 +4,7 @@ import { digestOf, fullText, headersOf, isShortened, lastingHeaders } from "../c
 import { labelOf, resumes } from "../operator.ts";
 import type { Message, Outgoing, Step } from "../records.ts";
 import { rulesOf } from "../rules.ts";
-import { countUse, scheduler } from "../tasks.ts";
+import { countUse, earnTurn, scheduler } from "../tasks.ts";
 import { isSame } from "./contents.ts";
 import type { Log, Request } from "./records.ts";
 
@@ -124,6 +124,7 @@ export function takeEarlier(log: Log, { kind, text, isRead }: Outgoing): Request
   }
   if (!found) return undefined;
   if (equal?.[0] === found) equal.shift();
+  earnTurn();
   found.usedIn = log.tries;
   log.cursor = Math.max(log.cursor, found.position + 1);
   return found;

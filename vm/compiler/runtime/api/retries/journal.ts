@@ -145,7 +145,6 @@ function beginReplay({ options }: Step, journal: Journal): Replay {
     reached: new Map(),
     hasNewAnswer: false,
     queue: [],
-    answers: 0,
     drawers: drawersOf(journal),
     cursors: new Map(),
     redrawn: new Map(),

@@ -100,7 +100,6 @@ export interface Replay {
   hasNewAnswer: boolean;
   /** The recorded answers that wait for their turn, the next one last. */
   queue: { position: number; resolve: () => void }[];
-  answers: number;
   /** The requests and inner steps whose draws it has not used up, the next one last. */
   drawers: Drawer[];
   /** The next index of each source in their draws. */

@@ -2,19 +2,17 @@
 
 import { labelOf } from "../operator.ts";
 import type { Outgoing } from "../records.ts";
-import { quiescence, scheduler, sleepUntil } from "../tasks.ts";
+import { earnTurn, quiescence, scheduler } from "../tasks.ts";
 import { findRenewed } from "./credentials.ts";
 import { identify, identityOf, reidentify } from "./identity.ts";
 import { remove } from "./journal.ts";
 import type { Replay, Request, Try } from "./records.ts";
 import { hasSucceeded, isInDoubt, outcomeOf } from "./states.ts";
 
-/** The function needed a turn for each answer, so it cannot take many within the budget of one. */
-const ANSWERS_PER_TURN = 16;
-
 async function drain(replay: Replay): Promise<void> {
   while (replay.queue.length > 0) {
-    await (++replay.answers % ANSWERS_PER_TURN === 0 ? sleepUntil(Date.now()) : quiescence());
+    await quiescence();
+    earnTurn();
     replay.queue.pop()!.resolve();
   }
 }

@@ -1,9 +1,9 @@
 // Converts between the content of a body and a stream. Only a program that has streams includes this file.
 
-import { ReadableByteStreamController, ReadableStream } from "../../libraries/streams.cjs";
-import type { UnderlyingSource } from "../../libraries/streams.cjs";
 import { joinAll } from "../bytes.ts";
 import type { AbortSignal } from "../events.ts";
+import { ReadableStream, disturb, isByteStream, isDisturbed } from "../streams/index.ts";
+import type { UnderlyingSource } from "../streams/index.ts";
 import type { Content } from "./payload.ts";
 
 declare function structuredClone<T>(value: T): T;
@@ -107,6 +107,7 @@ export const bodyStreams = {
   fromContent,
   fromIterable,
   collect,
+  isDisturbed,
 
   isStream: (value: unknown): value is BodyStream => value instanceof ReadableStream,
 
@@ -119,14 +120,13 @@ export const bodyStreams = {
   tee(stream: BodyStream): BodyStream[] {
     const [first, second] = stream.tee();
     // A byte stream copies its chunks. Those of any other would be shared, and a reader may modify them.
-    const isCopied = stream._readableStreamController instanceof ReadableByteStreamController;
-    const branches = [first, isCopied ? second : relay(second, structuredClone)];
+    const branches = [first, isByteStream(stream) ? second : relay(second, structuredClone)];
     return branches.map(branch => withOrigin(branch, stream[ORIGIN]));
   },
 
   /** Moves the bytes to a new stream, and leaves this one locked and disturbed. */
   move(stream: BodyStream): BodyStream {
-    stream._disturbed = true;
+    disturb(stream);
     const moved = relay(stream, chunk => chunk);
     return withOrigin(moved, stream[ORIGIN]);
   },

@@ -3,8 +3,8 @@
 // Chunks wait here as they arrived, and enter the stream one at a time when it is read. An error would discard the
 // stream's own queue, and the node must learn how much the consumer has really taken.
 
-import { ReadableStream } from "../../libraries/streams.cjs";
-import type { ReadableStreamDefaultController } from "../../libraries/streams.cjs";
+import { ReadableStream } from "../streams/index.ts";
+import type { SourceController } from "../streams/index.ts";
 import { asDownload } from "./body-streams.ts";
 import type { BodyStream } from "./body-streams.ts";
 import { decodeBase64, networkError } from "./protocol.ts";
@@ -27,7 +27,7 @@ export class Download {
   readonly stream: BodyStream;
   #call: Promise<unknown>;
   #id: unknown;
-  #controller!: ReadableStreamDefaultController<Uint8Array>;
+  #controller!: SourceController<Uint8Array>;
   #queue: Chunk[] = [];
   /** The index of the next item. The head was the first. */
   #offset = 1;

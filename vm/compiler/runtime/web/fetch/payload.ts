@@ -45,7 +45,7 @@ export function extract(body: unknown, headers: HeaderTable): Payload {
 }
 
 export function isUsed({ content, stream }: Payload): boolean {
-  return stream ? stream._disturbed : content === undefined;
+  return stream ? required("ReadableStream").isDisturbed(stream) : content === undefined;
 }
 
 function requireUsable(payload: Payload): Payload {

@@ -61,6 +61,11 @@ impl<'p> Machine<'p> {
         }
     }
 
+    /// Notes that a built-in has stored an error, and passes it on only if the script asks for it.
+    pub(crate) fn note_handled(&mut self, error: &Value<'p>) {
+        self.set_pending(error, false);
+    }
+
     /// Notes that the thrown value has reached the handler at a step of the current call.
     pub(in crate::machine) fn note_handler(&mut self, step: u32) {
         let (thrown, code) = (self.thrown, self.frame.code);

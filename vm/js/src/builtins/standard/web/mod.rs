@@ -13,6 +13,7 @@ mod encoding;
 mod locales;
 mod primitive_calls;
 mod primitives;
+mod streams;
 mod urls;
 
 use super::Library;
@@ -33,6 +34,7 @@ pub(super) static LIBRARY: Library = Library {
         &encoding::FAMILY,
         &locales::FAMILY,
         &primitives::FAMILY,
+        &streams::FAMILY,
         &urls::FAMILY,
     ],
     setup: |_| {},

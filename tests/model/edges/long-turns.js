@@ -1,0 +1,82 @@
+// Workers whose work does not fit into one turn.
+
+import { actor, forEach, sleep, step, workflow } from "troupe";
+
+const TEXT = "a".repeat(1e6);
+
+/** Uses about a fifth of a turn's memory, in little time. */
+function work() {
+  for (let round = 0; round < 4; round++) TEXT.toUpperCase();
+}
+
+async function post(path) {
+  const response = await fetch(`https://shop.example/${path}`, { method: "POST" });
+  if (!response.ok) throw new Error(`status ${response.status}`);
+}
+
+const range = count => Array.from({ length: count }, (_, index) => index);
+
+function charge(index) {
+  work();
+  return step("charge", () => post(`charges/${index}`));
+}
+
+async function chargeAll(count) {
+  return (await forEach(range(count), charge, { concurrency: count })).length;
+}
+
+async function loop(count) {
+  for (let round = 0; round < count; round++) {
+    work();
+    await Promise.resolve();
+  }
+  return count;
+}
+
+export const Wide = workflow(chargeAll);
+
+export const Interrupted = workflow(async () => {
+  const started = [];
+  const start = index => {
+    started.push(index);
+    work();
+    if (index === 5) throw new RangeError("item 5");
+    return sleep("1s");
+  };
+  return await forEach(range(10), start, { concurrency: 10 }).catch(() => started);
+});
+
+export const Loop = workflow(count => loop(count ?? Infinity));
+
+export const Spin = workflow(async () => {
+  await loop(10);
+  for (;;) work();
+});
+
+/** The function runs again after an error of its own, and gets all earlier answers at once. */
+export const Copy = workflow(count => {
+  let tries = 0;
+  const copy = async () => {
+    for (const page of range(count)) {
+      await post(`pages/${page}`);
+      work();
+    }
+    if (++tries === 1) throw new Error("once");
+    return tries;
+  };
+  return step("copy", copy, { classify: () => "transient" });
+});
+
+export const Billing = actor(class {
+  runs = 0;
+
+  charge(count) {
+    this.runs++;
+    return chargeAll(count);
+  }
+
+  spin() {
+    this.runs++;
+    return loop(Infinity);
+  }
+});

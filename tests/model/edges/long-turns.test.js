@@ -1,0 +1,54 @@
+// The amount of work between two inputs does not decide whether a run succeeds, but an endless loop still stops.
+
+import { serve } from "../mocks.js";
+import { effects, endOf, run } from "../runs.js";
+import { Billing, Copy, Interrupted, Loop, Spin, Wide } from "./long-turns.js";
+
+/** More turns than a run gets without earning any. */
+const MANY_ITEMS = 250;
+
+const keyCount = worker => new Set(worker.emitted.map(({ key }) => key)).size;
+
+test("a wide `forEach` performs each item once", async () => {
+  const { worker, requests } = await run(Wide, MANY_ITEMS, []);
+  expect([endOf(worker), worker.result]).toEqual(["completed", MANY_ITEMS]);
+  expect([requests.length, keyCount(worker)]).toEqual([MANY_ITEMS, MANY_ITEMS]);
+});
+
+test("a wide `forEach` starts no item after one that has thrown", async () => {
+  const { worker } = await run(Interrupted, undefined, []);
+  expect(worker.result).toEqual([0, 1, 2, 3, 4, 5]);
+});
+
+test("a retry can take as many turns as its recorded answers did", async () => {
+  const { worker, requests } = await run(Copy, MANY_ITEMS, []);
+  expect([endOf(worker), worker.result, effects(requests, "pages")]).toEqual(["completed", 2, MANY_ITEMS]);
+  expect(requests.filter(({ path }) => path === "pages/0")).toHaveLength(1);
+});
+
+test("a loop that awaits continues in further turns", async () => {
+  const { worker } = await run(Loop, 40, []);
+  expect([endOf(worker), worker.result]).toEqual(["completed", 40]);
+});
+
+test.each([["that awaits", Loop], ["that does not await", Spin]])("an endless loop %s suspends its run", async (_, Workflow) => {
+  const { worker } = await run(Workflow, undefined, []);
+  expect([worker.status, worker.error.code]).toEqual(["suspended", "E0402"]);
+  expect(worker.error.message).toContain(String(64 << 20));
+});
+
+test("a method can start a wide `forEach`", async () => {
+  const worker = new Billing();
+  const requests = await serve(worker, () => 200);
+  await worker.processMessage({ type: "charge", args: [20] });
+  await worker.advance("1s");
+  expect([requests.length, keyCount(worker), worker.getState().runs]).toEqual([20, 20, 1]);
+});
+
+test("an endless loop in a method rejects only its message", async () => {
+  const worker = new Billing();
+  await worker.processMessage({ type: "spin", args: [] });
+  await worker.advance("1s");
+  expect(JSON.stringify(worker.deadLetters)).toContain("E0402");
+  expect([worker.status, worker.getState().runs]).toEqual(["waiting", 0]);
+});
