@@ -121,6 +121,19 @@ struct Matched {
     digest: Option<Digest>,
 }
 
+/// Returns the position of `row` in `part`. Preparing the search for a whole row takes longer than that search, and the
+/// row's first bytes usually decide the result.
+fn find(part: &[u8], row: &[u8]) -> Option<usize> {
+    const PREFIX_BYTES: usize = 32;
+    let prefix = &row[..row.len().min(PREFIX_BYTES)];
+    let last_start = part.len().checked_sub(row.len())?;
+    let first = memchr::memmem::find(&part[..last_start + prefix.len()], prefix)?;
+    if part[first..].starts_with(row) {
+        return Some(first);
+    }
+    memchr::memmem::find(&part[first..], row).map(|at| first + at)
+}
+
 impl Segments {
     /// Describes a record that has no rows yet. No other record may ever have the same `id`.
     pub(crate) const fn new(id: u64) -> Segments {
@@ -143,7 +156,7 @@ impl Segments {
             .filter(|row| row.bytes.len() >= REUSED_BYTES_MIN)
         {
             let searched = &part[..part.len().min(SEARCHED_BYTES_MAX)];
-            if let Some(at) = memchr::memmem::find(searched, &row.bytes) {
+            if let Some(at) = find(searched, &row.bytes) {
                 segments.extend([part.split_to(at), part.split_to(row.bytes.len())]);
             }
         }

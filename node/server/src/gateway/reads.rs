@@ -1,6 +1,7 @@
 //! Routes read queries to a local replica if there is one that has caught up, otherwise to the shard's leader.
 //!
-//! For a linearisable read, a replica first obtains the read index from the leader and catches up to it.
+//! For a linearisable read, a replica first obtains the read index from the leader and catches up to it. If that takes long, as
+//! on a follower under overload, the leader answers instead.
 
 use std::sync::{Arc, Weak};
 
@@ -17,6 +18,9 @@ use super::{Gateway, GatewayError, HANDOVER_DEADLINE};
 
 /// How long to wait for a remote response before looking up the leader again.
 const READ_DEADLINE: std::time::Duration = std::time::Duration::from_millis(1500);
+
+/// How long a follower may take to catch up for a read.
+const CATCH_UP_MAX: std::time::Duration = std::time::Duration::from_millis(250);
 
 /// The `nice` increment for threads that run long queries. At a lower priority, such a thread would hold up client
 /// requests that need the same store.
@@ -62,7 +66,7 @@ impl Gateway {
         let mut backoff = super::route::Backoff::default();
         loop {
             let tried = if self.groups.serves(shard) {
-                self.query_local(shard, query, consistency).await?
+                self.query_nearest(shard, query, consistency).await?
             } else {
                 self.query_leader(shard, query, consistency).await?
             };
@@ -78,6 +82,28 @@ impl Gateway {
                 });
             }
         }
+    }
+
+    /// Makes one attempt on the local replica or, if that lags, on the leader. The inner error is retryable.
+    async fn query_nearest(
+        &self,
+        shard: ShardId,
+        query: &mut dyn AnyQuery,
+        consistency: Consistency,
+    ) -> Result<Result<(), String>, GatewayError> {
+        let leader = self.groups.leader_of(shard);
+        if consistency == Consistency::Linearisable
+            && leader.is_some_and(|it| it != self.groups.local())
+        {
+            let local = self.query_local(shard, query, consistency);
+            if let Ok(tried) = tokio::time::timeout(CATCH_UP_MAX, local).await {
+                return tried;
+            }
+            if let Ok(Ok(())) = self.query_leader(shard, query, consistency).await {
+                return Ok(Ok(()));
+            }
+        }
+        self.query_local(shard, query, consistency).await
     }
 
     /// Makes one attempt on the local replica. The inner error is retryable.

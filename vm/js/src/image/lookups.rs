@@ -5,13 +5,13 @@
 
 use std::cell::{Cell, OnceCell};
 
-use super::{Element, Entry, KeyRef};
+use super::{Bounds, Element, Entry, KeyRef};
 use crate::data::value::HeapId;
 
 /// A property, and the number of steps to the prototype that has it.
 pub(crate) type Lookup<'a> = (&'a Entry, u32);
 
-/// The typed array whose `length` was read last. A loop over its elements then finds the getter and checks the bounds of
+/// The typed array that was read last. A loop over its elements then finds the getter of `length` and checks the bounds of
 /// the buffer only once. The limit on memory keeps buffers below 4 GiB.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecentView {
@@ -20,8 +20,22 @@ pub(crate) struct RecentView {
     pub(crate) element: Element,
     pub(crate) offset: u32,
     pub(crate) length: u32,
-    /// The instructions that reading `length` costs.
-    pub(crate) cost: u32,
+    /// The instructions that reading `length` costs, if it has been read.
+    pub(crate) cost: Option<u32>,
+}
+
+impl RecentView {
+    #[inline]
+    pub(crate) fn new(array: HeapId, bounds: Bounds, cost: Option<u32>) -> Option<RecentView> {
+        Some(RecentView {
+            array,
+            buffer: bounds.buffer,
+            element: bounds.element,
+            offset: bounds.offset.try_into().ok()?,
+            length: bounds.length.try_into().ok()?,
+            cost,
+        })
+    }
 }
 
 const LINES: usize = 512;

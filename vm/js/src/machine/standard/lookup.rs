@@ -89,8 +89,14 @@ impl<'m, 'p> Reader<'m, 'p> {
             KeyRef::Short(LENGTH) if let Some(array) = array() => {
                 Some((Value::number(array.word.into()), 0))
             }
-            KeyRef::Short(LENGTH) if let Some(view) = self.recent_view(object) => {
-                Some((Value::number(view.length.into()), view.cost))
+            KeyRef::Short(LENGTH)
+                if let Some(RecentView {
+                    length,
+                    cost: Some(cost),
+                    ..
+                }) = self.recent_view(object) =>
+            {
+                Some((Value::number(length.into()), cost))
             }
             KeyRef::Index(at)
                 if let Some(slot) = array().and_then(|array| array.slots.get(at as usize)) =>
@@ -119,16 +125,10 @@ impl<'m, 'p> Reader<'m, 'p> {
         let is_built_in =
             getter.class == Class::Native && self.nodes.typed_length == Some(getter.word);
         let bounds = self.bounds(array).filter(|_| is_built_in)?;
-        let view = RecentView {
-            array: object,
-            buffer: bounds.buffer,
-            element: bounds.element,
-            offset: bounds.offset.try_into().ok()?,
-            length: bounds.length.try_into().ok()?,
-            cost: steps + NATIVE_INSTRUCTIONS as u32,
-        };
+        let cost = steps + NATIVE_INSTRUCTIONS as u32;
+        let view = RecentView::new(object, bounds, Some(cost))?;
         self.nodes.recent_view.set(Some(view));
-        Some((Value::number(view.length.into()), view.cost))
+        Some((Value::number(view.length.into()), cost))
     }
 
     #[inline(always)]
@@ -163,6 +163,17 @@ impl<'m, 'p> Reader<'m, 'p> {
         let bounds = self.bounds(self.nodes.get(array))?;
         let offset = bounds.offset_of(at)?;
         if bounds.element == Element::Uint8 {
+            // A loop that reads `length` has the greater gain, and would lose it to a second array.
+            if self
+                .nodes
+                .recent_view
+                .get()
+                .is_none_or(|view| view.cost.is_none())
+            {
+                self.nodes
+                    .recent_view
+                    .set(RecentView::new(array, bounds, None));
+            }
             return self.byte(bounds.buffer, offset);
         }
         let bits = (bounds.element).read(self.nodes.get(bounds.buffer), offset)?;
