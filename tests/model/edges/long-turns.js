@@ -1,6 +1,6 @@
 // Workers whose work does not fit into one turn.
 
-import { actor, forEach, sleep, step, workflow } from "troupe";
+import { actor, forEach, sleep, step, until, workflow } from "troupe";
 
 const TEXT = "a".repeat(1e6);
 
@@ -46,6 +46,30 @@ export const Interrupted = workflow(async () => {
   return await forEach(range(10), start, { concurrency: 10 }).catch(() => started);
 });
 
+/** The first item is long, and ends while the others are still waiting for their start. */
+export const Ordered = workflow(async () => {
+  const started = [];
+  const start = index => {
+    started.push(index);
+    if (index === 1) work();
+  };
+  await forEach(range(9), start, { concurrency: 4 });
+  return started;
+});
+
+export const Woken = workflow(class {
+  isOpen = false;
+
+  async run() {
+    await until(() => this.isOpen);
+    return await loop(40);
+  }
+
+  open() {
+    this.isOpen = true;
+  }
+});
+
 export const Loop = workflow(count => loop(count ?? Infinity));
 
 export const Spin = workflow(async () => {
@@ -75,8 +99,17 @@ export const Billing = actor(class {
     return chargeAll(count);
   }
 
-  spin() {
+  async spin() {
     this.runs++;
-    return loop(Infinity);
+    await forEach([1], () => {});
+    await loop(Infinity);
+  }
+
+  async compute() {
+    await forEach(range(20), async () => {
+      this.runs++;
+      work();
+    });
+    throw new Error("too late");
   }
 });

@@ -2,7 +2,7 @@
 
 import { serve } from "../mocks.js";
 import { effects, endOf, run } from "../runs.js";
-import { Billing, Copy, Interrupted, Loop, Spin, Wide } from "./long-turns.js";
+import { Billing, Copy, Interrupted, Loop, Ordered, Spin, Wide, Woken } from "./long-turns.js";
 
 /** More turns than a run gets without earning any. */
 const MANY_ITEMS = 250;
@@ -18,6 +18,18 @@ test("a wide `forEach` performs each item once", async () => {
 test("a wide `forEach` starts no item after one that has thrown", async () => {
   const { worker } = await run(Interrupted, undefined, []);
   expect(worker.result).toEqual([0, 1, 2, 3, 4, 5]);
+});
+
+test("the items of a `forEach` start in their order", async () => {
+  const { worker } = await run(Ordered, undefined, []);
+  expect(worker.result).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8]);
+});
+
+test("the work of a workflow that a message has woken is divided", async () => {
+  const worker = new Woken();
+  await worker.processMessage({ type: "open", args: [] });
+  await worker.advance("1s");
+  expect([endOf(worker), worker.result]).toEqual(["completed", 40]);
 });
 
 test("a retry can take as many turns as its recorded answers did", async () => {
@@ -45,9 +57,9 @@ test("a method can start a wide `forEach`", async () => {
   expect([requests.length, keyCount(worker), worker.getState().runs]).toEqual([20, 20, 1]);
 });
 
-test("an endless loop in a method rejects only its message", async () => {
+test.each(["spin", "compute"])("the method `%s`, which has made no call, is rolled back as a whole", async type => {
   const worker = new Billing();
-  await worker.processMessage({ type: "spin", args: [] });
+  await worker.processMessage({ type, args: [] });
   await worker.advance("1s");
   expect(JSON.stringify(worker.deadLetters)).toContain("E0402");
   expect([worker.status, worker.getState().runs]).toEqual(["waiting", 0]);

@@ -36,3 +36,23 @@ export const Upload = workflow(() => {
   const write = async number => void (await fetch(`https://shop.example/parts/${number}`, { method: "POST" }));
   return step("upload", () => numbers().pipeThrough(pass()).pipeTo(new WritableStream({ write })));
 });
+
+export const Returned = workflow(() => ({ stream: numbers() }));
+
+const CHAIN_LENGTH = 150;
+const LINKS = {
+  tee(stream) {
+    const [kept, dropped] = stream.tee();
+    void dropped.cancel();
+    return kept;
+  },
+  from: stream => ReadableStream.from(stream),
+  proxy: stream => new Proxy(stream, {}).pipeThrough(new Proxy(pass(), {})),
+};
+
+export const Chain = workflow(async ({ link, isBytes, isCancelled }) => {
+  let stream = isBytes ? new Blob(["abc"]).stream() : numbers();
+  for (let count = 0; count < CHAIN_LENGTH; count++) stream = LINKS[link](stream);
+  if (isCancelled) await stream.cancel();
+  return (await drain(stream)).length;
+});

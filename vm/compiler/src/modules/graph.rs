@@ -206,6 +206,11 @@ impl Graph {
         self.edition.records_steps() && retries == Some(super::Retries::Requests)
     }
 
+    /// Returns whether the program uses the engine's streams, rather than the polyfill.
+    pub(crate) fn uses_native_streams(&self) -> bool {
+        self.has_native_streams && !self.project.as_ref().is_some_and(|it| it.polyfills_streams)
+    }
+
     /// Returns whether `Function` works in a file. It throws in the packages that the manifest lists.
     pub(crate) fn generates_code(&self, file: usize) -> bool {
         let source = self.sources.file(file);

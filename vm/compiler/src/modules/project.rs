@@ -76,6 +76,7 @@ struct Manifest {
     edition: u32,
     retries: Option<Retries>,
     renames: Option<Renames>,
+    streams: Option<Streams>,
     #[serde(default)]
     entries: Vec<String>,
     #[serde(default)]
@@ -100,6 +101,14 @@ struct Manifest {
 enum Renames {
     Explicit,
     Warn,
+}
+
+/// The implementation of the Streams standard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Streams {
+    Native,
+    Polyfill,
 }
 
 /// The unit that a step repeats after a transient failure.
@@ -151,6 +160,8 @@ pub struct Project {
     pub retries: Option<Retries>,
     /// Whether a deploy is refused if a worker may have been renamed without `formerNames`.
     pub has_explicit_renames: bool,
+    /// Whether programs keep the streams of earlier releases, so that instances which hold one can move to them.
+    pub polyfills_streams: bool,
     /// The entry files, relative to the directory. A file name can contain one `*`.
     pub entries: Vec<String>,
     /// The variables of the selected environment.
@@ -308,6 +319,7 @@ impl Manifest {
             edition,
             retries: self.retries,
             has_explicit_renames: self.renames == Some(Renames::Explicit),
+            polyfills_streams: self.streams == Some(Streams::Polyfill),
             entries: self.entries,
             required: (self.variables.iter())
                 .filter_map(|(name, variable)| Some((name.clone(), variable.required()?)))

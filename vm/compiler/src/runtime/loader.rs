@@ -13,7 +13,7 @@ use super::{generated, released};
 use crate::modules::{FileFormat, FileKind, Graph, normalize};
 use crate::syntax::requests;
 
-/// The classes of streams, and their replacement for a semantics version whose engine has no streams.
+/// The classes of streams, and the polyfill that replaces them.
 const NATIVE_STREAMS: &str = "web/streams/index.ts";
 const POLYFILLED_STREAMS: &str = "web/streams/polyfill.ts";
 
@@ -100,7 +100,7 @@ impl<'g> Loader<'g> {
             None if specifier.starts_with('.') => normalize(&format!("{path}/../{specifier}")),
             None => format!("node:{specifier}.cjs"),
         };
-        if target == NATIVE_STREAMS && !self.graph.has_native_streams {
+        if target == NATIVE_STREAMS && !self.graph.uses_native_streams() {
             return self.redirect(file, specifier, POLYFILLED_STREAMS);
         }
         self.redirect(file, specifier, &target);

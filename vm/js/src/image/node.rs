@@ -29,7 +29,7 @@ macro_rules! classes {
 }
 
 classes! {
-    /// An ordinary object.
+    /// An ordinary object. Only a part of a stream has a `word`, which is its kind, and slots.
     Object,
     /// An array. `word` is its length, and `slots` holds its leading elements unless it is [`Flags::SPARSE`].
     Array,
@@ -322,6 +322,11 @@ impl HeapNode {
             return *self == original.clone().with_flag(Flags::CLOSE_BOUND);
         }
         self == original
+    }
+
+    /// Returns whether the node is a stream, or one of its readers, writers or controllers.
+    pub(crate) fn is_part_of_stream(&self) -> bool {
+        self.class == Class::Object && self.word != 0 && !self.slots.is_empty()
     }
 
     pub(super) fn is_weak(&self) -> bool {

@@ -106,10 +106,6 @@ impl Backlog {
         let is_raised = self.allowed_turns > 0 && !setting.context.semantics.divides_all_turns();
         is_raised.then(|| legacy_division::raised(setting.context.limits, self.has_streamed))
     }
-
-    fn has_turns_left(&self) -> bool {
-        self.turns < TURNS_MAX.min(self.allowed_turns + self.earned_turns)
-    }
 }
 
 impl<'p> Scheduler<'_, 'p> {
@@ -220,8 +216,8 @@ impl<'p> Scheduler<'_, 'p> {
         let divides_all = self.setting.context.semantics.divides_all_turns();
         if self.has_exceeded_limits(backlog.has_streamed && !divides_all) {
             // Only the turn that throws a bug can tell whether the script catches it.
-            let can_yield =
-                backlog.has_turns_left() && self.machine.pending_engine_error().is_none();
+            let can_yield = backlog.turns < self.turns_max(backlog)
+                && self.machine.pending_engine_error().is_none();
             return !(can_yield && self.machine.has_jobs());
         }
         if divides_all {
@@ -229,6 +225,25 @@ impl<'p> Scheduler<'_, 'p> {
             self.changes.earlier_sends = self.changes.sends;
         }
         true
+    }
+
+    /// Returns the number of turns after which the jobs count as an endless loop.
+    fn turns_max(&self, backlog: &Backlog) -> u32 {
+        let Setting { core, context, .. } = self.setting;
+        let allowed = if backlog.allowed_turns > 0 {
+            backlog.allowed_turns
+        } else if !context.semantics.divides_all_turns() {
+            return 0;
+        } else if self.setting.is_workflow() && self.changes.new_handler.is_none() {
+            // The method has returned, and the jobs are those of the workflow that it has woken.
+            TURNS_MIN
+        } else if self.changes.calls > core.calls {
+            0
+        } else {
+            // A method that has not called anything yet is still rolled back as a whole if it fails.
+            return 0;
+        };
+        TURNS_MAX.min(allowed + backlog.earned_turns)
     }
 
     #[inline]

@@ -3,7 +3,7 @@
 import { INTERNAL } from "../idl.ts";
 import { ReadableByteStreamController, ReadableStreamBYOBRequest } from "./byte-controller.ts";
 import { addRequest, closeReadable, deliver, disturb, errorOf, failReadable, initByteStream, kindOf, lockOf, requestCount, stateOf, takeRequest } from "./engine.ts";
-import { attempt, resolved, upon } from "./promises.ts";
+import { attempt, propagate, resolved, upon } from "./promises.ts";
 import { copyOf, elementSizeOf, requireAttached, take, typeOf } from "./views.ts";
 import type { ViewType } from "./views.ts";
 
@@ -133,7 +133,7 @@ export class ByteSource implements ByteSourceHooks {
   cancel(reason: unknown): Promise<unknown> {
     const algorithms = this.#algorithms;
     this.#reset();
-    return attempt(() => algorithms?.cancel(reason));
+    return attempt(() => propagate(() => algorithms?.cancel(reason)));
   }
 
   fail(error: unknown): void {
@@ -311,7 +311,7 @@ export class ByteSource implements ByteSourceHooks {
       return;
     }
     this.#isPulling = true;
-    const pulling = attempt(() => this.#algorithms?.pull(this.#controller));
+    const pulling = attempt(() => propagate(() => this.#algorithms?.pull(this.#controller)));
     void upon(pulling, () => this.#finishPull(), error => this.fail(error));
   }
 

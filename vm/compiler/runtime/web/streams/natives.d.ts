@@ -8,6 +8,7 @@ type StreamClass =
   | "WritableStream"
   | "WritableStreamDefaultController"
   | "WritableStreamDefaultWriter"
+  | "TransformStream"
   | "TransformStreamDefaultController";
 
 /** Receives the answer to a read. */
@@ -50,7 +51,7 @@ interface SinkHooks {
 
 interface Natives {
   "streams.kindOf"(value: unknown): StreamClass | undefined;
-  /** Throws unless the value is of that class. Returns its stream, or `undefined` for a released lock. */
+  /** Throws unless the value is of that class. Returns its stream, the readable side of a transform, or `undefined` for a released lock. */
   "streams.streamOf"(value: unknown, kind: StreamClass): object | undefined;
   "streams.stateOf"(stream: object): "open" | "closed" | "erroring" | "errored";
   "streams.errorOf"(stream: object): unknown;
@@ -60,6 +61,8 @@ interface Natives {
   "streams.hooksOf"(stream: object): object | undefined;
   "streams.closedOf"(readerOrWriter: object): Promise<undefined>;
   "streams.desiredSize"(stream: object): number | null;
+  /** Returns whether so many built-ins are running that further calls should continue in a new job. */
+  "streams.isDeeplyNested"(): boolean;
   /** Keeps an error of the engine from counting as an uncaught bug, because a stream has taken it over. */
   "streams.noteHandled"(error: unknown): void;
 
@@ -106,7 +109,9 @@ interface Natives {
   "streams.readyOf"(writer: object): Promise<undefined>;
   "streams.write"(writer: unknown, chunk: unknown): Promise<undefined>;
 
-  "streams.initTransformer"(controller: object, settings: { readable: object; writable: object; transform: unknown; underlying: unknown }): void;
+  "streams.initTransformer"(controller: object, settings: { stream: object; readable: object; writable: object; transform: unknown; underlying: unknown }): void;
+  /** Returns the writable side of a transform stream. */
+  "streams.inputOf"(stream: object): object;
   "streams.enqueueOutput"(controller: unknown, chunk: unknown): void;
   /** Errors the writable side, and ends a write that waits for the readable side. */
   "streams.failInput"(controller: object, error: unknown): void;

@@ -1,4 +1,4 @@
-// The exports of `index.ts` from web-streams-polyfill, for a cluster whose upgrade to semantics version 7 is not final.
+// The exports of `index.ts` from web-streams-polyfill, which programs had before semantics version 7.
 
 // The library looks for `AbortController` and `DOMException` in the global object.
 import "../events.ts";

@@ -1,6 +1,6 @@
 // Promise operations that keep working if a script replaces `Promise` or its methods.
 
-import { noteHandled } from "./engine.ts";
+import { isDeeplyNested, noteHandled } from "./engine.ts";
 
 const OriginalPromise = Promise;
 const { withResolvers } = Promise;
@@ -57,4 +57,9 @@ export function rejecting<Value>(body: () => Promise<Value>): Promise<Value> {
   } catch (error) {
     return rejected(error);
   }
+}
+
+/** Calls a function that passes an event to another stream. In a long chain of streams, it does so in a new job. */
+export function propagate(run: () => unknown): unknown {
+  return isDeeplyNested() ? upon(resolved(undefined), run) : run();
 }

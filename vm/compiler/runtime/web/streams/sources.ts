@@ -3,7 +3,7 @@
 import { desiredSize, enqueue, failReadable, initReadable, requestClose, startReadable, streamOf } from "./engine.ts";
 import { blank, illegalConstructor } from "./options.ts";
 import type { QueuingStrategy } from "./options.ts";
-import { resolved, upon } from "./promises.ts";
+import { propagate, resolved, upon } from "./promises.ts";
 
 const CONTROLLER = "ReadableStreamDefaultController";
 
@@ -40,7 +40,8 @@ export interface Source {
 
 export function setUpSource(stream: object, source: Source, highWaterMark: number, size?: QueuingStrategy["size"]): void {
   const controller = blank(ReadableStreamDefaultController);
-  const hooks = { cancel: source.cancel };
+  const { cancel } = source;
+  const hooks: SourceHooks = { cancel: reason => propagate(() => cancel(reason)) };
   initReadable(stream, { controller, hooks, highWaterMark, size, algorithm: source.pull, underlying: source.underlying });
   void upon(resolved(source.start?.(controller)), () => startReadable(stream), error => failReadable(stream, error));
 }

@@ -2,7 +2,7 @@
 
 import { ByteSource } from "./byte-source.ts";
 import { acquireReader, cancel, closedOf, enqueue, failReadable, kindOf, readWith, releaseReader, requestClose } from "./engine.ts";
-import { defer, deferred, upon } from "./promises.ts";
+import { defer, deferred, propagate, upon } from "./promises.ts";
 import { setUpSource } from "./sources.ts";
 import { copyOf } from "./views.ts";
 
@@ -51,12 +51,13 @@ export function teeChunks(stream: object, branches: Pair<object>): void {
         isReading = false;
         if (readsAgain) pull();
       }),
-    close() {
-      isReading = false;
-      requestClose(branches[0]);
-      requestClose(branches[1]);
-      cancellation.end();
-    },
+    close: () =>
+      propagate(() => {
+        isReading = false;
+        requestClose(branches[0]);
+        requestClose(branches[1]);
+        cancellation.end();
+      }),
     error() {
       isReading = false;
     },
@@ -175,6 +176,10 @@ export class ByteTee {
   }
 
   #close(returnBuffers: () => void): void {
+    propagate(() => this.#closeBranches(returnBuffers));
+  }
+
+  #closeBranches(returnBuffers: () => void): void {
     this.#isReading = false;
     for (const branch of this.#branches) {
       try {

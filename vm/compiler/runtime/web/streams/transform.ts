@@ -1,6 +1,6 @@
 // `TransformStream` and its controller.
 
-import { desiredSize, endTransformer, enqueueOutput, errorOf, failInput, failReadable, initTransformer, requestClose, stateOf, streamOf } from "./engine.ts";
+import { desiredSize, endTransformer, enqueueOutput, errorOf, failInput, failReadable, initTransformer, inputOf, requestClose, stateOf, streamOf } from "./engine.ts";
 import { blank, highWaterMarkOf, illegalConstructor, invoke, toCallback, toStrategy, toUnderlying } from "./options.ts";
 import type { Callback, QueuingStrategy } from "./options.ts";
 import { attempt, deferred, upon } from "./promises.ts";
@@ -96,9 +96,6 @@ class Ending {
 }
 
 export class TransformStream<In = unknown, Out = unknown> {
-  #readable: ReadableStream<Out> = blank(ReadableStream);
-  #writable: WritableStream<In> = blank(WritableStream);
-
   constructor(
     transformer: Transformer<In, Out> | undefined = undefined,
     writableStrategy: QueuingStrategy<In> | undefined = undefined,
@@ -117,10 +114,10 @@ export class TransformStream<In = unknown, Out = unknown> {
     const outputMark = highWaterMarkOf(output, 0);
     const inputMark = highWaterMarkOf(input, 1);
 
-    const readable = this.#readable;
-    const writable = this.#writable;
+    const readable = blank(ReadableStream);
+    const writable = blank(WritableStream);
     const controller = blank(TransformStreamDefaultController);
-    initTransformer(controller, { readable, writable, transform, underlying });
+    initTransformer(controller, { stream: this, readable, writable, transform, underlying });
     const ending = new Ending(controller, writable, underlying, onFlush, onCancel);
     const started = deferred<unknown>();
     const start = (): Promise<unknown> => started.promise;
@@ -131,10 +128,11 @@ export class TransformStream<In = unknown, Out = unknown> {
   }
 
   get readable(): ReadableStream<Out> {
-    return this.#readable;
+    return streamOf(this, "TransformStream") as ReadableStream<Out>;
   }
 
   get writable(): WritableStream<In> {
-    return this.#writable;
+    streamOf(this, "TransformStream");
+    return inputOf(this) as WritableStream<In>;
   }
 }

@@ -60,6 +60,11 @@ impl<'p> Machine<'p> {
         result
     }
 
+    /// Returns whether half of the limit on nested calls through built-ins is used.
+    pub(crate) fn is_deeply_nested(&self) -> bool {
+        self.native_depth >= self.limits.native_depth / 2
+    }
+
     /// Calls a node that is not a closure.
     pub(in crate::machine) fn call_built_in(
         &mut self,

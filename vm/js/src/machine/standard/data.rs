@@ -306,6 +306,7 @@ impl<'p> Machine<'p> {
             Class::Map | Class::Set if is_message => return Err(self.no_map_in_message()),
             Class::Map | Class::Set => node.entries().map_or(0, Entries::len),
             Class::Array => node.word as usize,
+            _ if node.is_part_of_stream() => return Err(self.cannot_freeze("a stream cannot be sent or stored; read its chunks first")),
             Class::Object | Class::Arguments | Class::Error | Class::Proxy | Class::Frozen => node.properties.len(),
             Class::Promise => return Err(self.cannot_freeze("a promise cannot be sent or stored; `await` it first")),
             Class::ArrayBuffer | Class::TypedArray | Class::DataView => {

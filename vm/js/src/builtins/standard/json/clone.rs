@@ -218,6 +218,9 @@ fn new_like(machine: &mut Machine<'_>, source: HeapId) -> Result<HeapId, Trap> {
 
 /// Returns the class of a web API's object whose contents are in private fields, and would be missing from a copy.
 fn platform_class(machine: &Machine<'_>, object: HeapId) -> Option<&'static str> {
+    if machine.node(object).is_part_of_stream() {
+        return Some("stream");
+    }
     let key = Intrinsic::SymbolToStringTag.into();
     let tag = crate::image::data_property(|id| Some(machine.node(id)), object, &key)?.as_text()?;
     let mut keys = machine

@@ -34,6 +34,7 @@ pub(super) static FAMILY: Family = Family {
         "#native.streams.hooksOf" / 1 => |machine, _, arguments| field(machine, arguments, stream::HOOKS);
         "#native.streams.closedOf" / 1 => |machine, _, arguments| field(machine, arguments, lock::CLOSED);
         "#native.streams.desiredSize" / 1 => |machine, _, arguments| on(machine, arguments, desired_size);
+        "#native.streams.isDeeplyNested" / 0 => |machine, _, _| Ok(machine.is_deeply_nested().into());
         "#native.streams.noteHandled" / 1 => |machine, _, arguments| {
             machine.note_handled(argument(arguments, 0));
             Ok(Value::Undefined)
@@ -82,6 +83,7 @@ pub(super) static FAMILY: Family = Family {
         "#native.streams.write" / 2 => |machine, _, arguments| writer::write_as_promise(machine, argument(arguments, 0), *argument(arguments, 1));
 
         "#native.streams.initTransformer" / 2 => |machine, _, arguments| run(machine, arguments, transform::init);
+        "#native.streams.inputOf" / 1 => |machine, _, arguments| field(machine, arguments, transform::WRITABLE);
         "#native.streams.enqueueOutput" / 2 => |machine, _, arguments| {
             let transformer = objects::require(machine, argument(arguments, 0), Kind::Transformer)?;
             transform::enqueue(machine, transformer, *argument(arguments, 1)).map(|()| Value::Undefined)
@@ -119,6 +121,7 @@ fn on<'p>(
 ) -> Completion<'p> {
     machine.spend(OPERATION_INSTRUCTIONS)?;
     let object = machine.require_node(argument(arguments, 0), "a part of a stream")?;
+    let object = objects::unwrapped(machine, object);
     operation(machine, object, *argument(arguments, 1))
 }
 

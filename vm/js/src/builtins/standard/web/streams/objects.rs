@@ -19,10 +19,11 @@ pub(super) enum Kind {
     Writer,
     Transformer,
     Pipe,
+    Transform,
 }
 
 /// The class of each kind that scripts can see.
-const CLASSES: [(Kind, &str); 8] = [
+const CLASSES: [(Kind, &str); 9] = [
     (Kind::Readable, "ReadableStream"),
     (Kind::ReadableController, "ReadableStreamDefaultController"),
     (Kind::Reader, "ReadableStreamDefaultReader"),
@@ -30,6 +31,7 @@ const CLASSES: [(Kind, &str); 8] = [
     (Kind::Writable, "WritableStream"),
     (Kind::WritableController, "WritableStreamDefaultController"),
     (Kind::Writer, "WritableStreamDefaultWriter"),
+    (Kind::Transform, "TransformStream"),
     (Kind::Transformer, "TransformStreamDefaultController"),
 ];
 
@@ -204,13 +206,31 @@ pub(super) fn type_error<'p>(machine: &mut Machine<'p>, message: &str) -> Value<
     Value::Node(machine.new_error(ErrorKind::TypeError, message))
 }
 
+/// Returns the object behind any proxies. Tracing libraries wrap streams in them, which Node.js accepts.
+pub(super) fn unwrapped(machine: &Machine<'_>, mut id: HeapId) -> HeapId {
+    const PROXIES_MAX: usize = 8;
+    for _ in 0..PROXIES_MAX {
+        let node = machine.node(id);
+        match node.slot(0).as_node() {
+            Some(target) if node.class == Class::Proxy => id = target,
+            _ => break,
+        }
+    }
+    id
+}
+
+fn of_kind(machine: &Machine<'_>, value: &Value<'_>, kind: Kind) -> Option<HeapId> {
+    let id = unwrapped(machine, value.as_node()?);
+    machine.is_kind(id, kind).then_some(id)
+}
+
 /// Returns the object if it has this kind, and throws otherwise.
 pub(super) fn require<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
     kind: Kind,
 ) -> Result<HeapId, Trap> {
-    if let Some(id) = value.as_node().filter(|id| machine.is_kind(*id, kind)) {
+    if let Some(id) = of_kind(machine, value, kind) {
         return Ok(id);
     }
     let class = CLASSES.iter().find(|(known, _)| *known == kind);
@@ -220,8 +240,9 @@ pub(super) fn require<'p>(
 }
 
 pub(super) fn kind_name<'p>(machine: &Machine<'p>, value: &Value<'p>) -> Value<'p> {
-    let is_kind = |kind: Kind| value.as_node().is_some_and(|id| machine.is_kind(id, kind));
-    let class = CLASSES.iter().find(|(kind, _)| is_kind(*kind));
+    let class = CLASSES
+        .iter()
+        .find(|(kind, _)| of_kind(machine, value, *kind).is_some());
     class.map_or(Value::Undefined, |(_, name)| machine.text(*name))
 }
 
@@ -236,7 +257,7 @@ pub(super) fn stream_of<'p>(
     let kind = named.map_or(Kind::Pipe, |(kind, _)| *kind);
     let id = require(machine, value, kind)?;
     Ok(match kind {
-        Kind::Readable | Kind::Writable => *value,
+        Kind::Readable | Kind::Writable => Value::Node(id),
         _ => machine.field(id, lock::STREAM),
     })
 }

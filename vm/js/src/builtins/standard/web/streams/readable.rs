@@ -77,6 +77,11 @@ fn pull_if_needed(machine: &mut Machine<'_>, id: HeapId) -> Result<(), Trap> {
     if machine.is_kind(algorithm, Kind::Transformer) {
         return transform::pull(machine, algorithm);
     }
+    // A source may read another stream, whose source does the same. A long chain continues in a new job.
+    if machine.is_deeply_nested() {
+        machine.set_field(id, PULLS_AGAIN, true);
+        return on_pulled(id).schedule(machine);
+    }
     let source = machine.field(id, stream::UNDERLYING);
     let controller = machine.field(id, stream::CONTROLLER);
     let result = machine.call_with_receiver(&Value::Node(algorithm), &source, &[controller]);

@@ -10,8 +10,9 @@ use crate::error::Trap;
 use crate::image::Slot;
 use crate::machine::Machine;
 
+/// The `TransformStream` itself has only these first two slots.
 const READABLE: usize = lock::STREAM;
-const WRITABLE: usize = 1;
+pub(super) const WRITABLE: usize = 1;
 /// The function `transform`. Without one, chunks pass unchanged.
 const TRANSFORM: usize = 2;
 /// The receiver of that function.
@@ -40,7 +41,11 @@ pub(super) fn init<'p>(
         ("transform", TRANSFORM),
         ("underlying", UNDERLYING),
     ];
-    objects::copy_settings(machine, id, settings, &slots)
+    objects::copy_settings(machine, id, settings, &slots)?;
+    let stream = machine.get_of(&settings, "stream")?;
+    let stream = machine.require_node(&stream, "a transform stream")?;
+    objects::brand(machine, stream, Kind::Transform, WRITABLE + 1)?;
+    objects::copy_settings(machine, stream, settings, &slots[..=WRITABLE])
 }
 
 fn side(machine: &mut Machine<'_>, id: HeapId, at: usize) -> Result<HeapId, Trap> {
