@@ -5,7 +5,10 @@ Each binary runs each workload on a new node under callgrind, with default setti
 depends on the machine's load, so it can settle a difference of a few percent. It excludes the kernel, and includes the
 node's periodic work. The responses to adds and workflows are verified.
 
-Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage. It requires valgrind.
+With --check, the workloads of edition 3 must be within 10% of instructions.json, the baseline. A count that is much
+lower also fails, because an outdated baseline would hide the next regression. --record rewrites the baseline.
+
+Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage, 3 if valgrind is not installed.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ from __future__ import annotations
 import argparse
 import http.client
 import json
+import platform
 import shutil
 import subprocess
 import sys
@@ -25,10 +29,13 @@ from typing import Any, Protocol
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
 import manifest
-from testbed import HOST, Failure, Testbed, main, plain_request, until
+from testbed import HOST, Failure, Testbed, Unavailable, main, plain_request, until
 
 SCRIPTS = Path(__file__).resolve().parents[2] / "node/bench/src/workers"
 INSTANCES = 200
+BASELINE = Path(__file__).with_suffix(".json")
+# The periodic work of a node and the size of its batches change a count by a few percent.
+TOLERANCE = 0.1
 
 
 class Client:
@@ -176,26 +183,68 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
     return int(total.split()[1]) // operations
 
 
+# Each row has a name, a workload and a number of clients.
+CURRENT_ROWS: list[tuple[str, Workload, int]] = [
+    ("actor add", ActorAdds(), 1),
+    ("actor add", ActorAdds(), 64),
+    ("actor hop", ActorHops(), 64),
+    ("step of edition 3", Steps(3), 64),
+]
+EARLIER_ROWS: list[tuple[str, Workload, int]] = [
+    ("tree add", Adds(), 1),
+    ("tree add", Adds(), 64),
+    ("tree workflow", Workflows(), 64),
+    ("tree hop", Hops(), 64),
+    ("class-adds", ClassAdds(), 64),
+    ("async-workflow", AsyncWorkflows(), 64),
+    ("step of edition 2", Steps(2), 64),
+]
+
+
 def compare(options: argparse.Namespace, testbed: Testbed) -> None:
-    rows: list[tuple[str, Workload, int]] = [
-        ("actor add", ActorAdds(), 1),
-        ("actor add", ActorAdds(), 64),
-        ("actor hop", ActorHops(), 64),
-        ("step of edition 3", Steps(3), 64),
-        ("tree add", Adds(), 1),
-        ("tree add", Adds(), 64),
-        ("tree workflow", Workflows(), 64),
-        ("tree hop", Hops(), 64),
-        ("class-adds", ClassAdds(), 64),
-        ("async-workflow", AsyncWorkflows(), 64),
-        ("step of edition 2", Steps(2), 64),
-    ]
     print(f"| Workload | Clients | {' | '.join(troupe.name for troupe in options.troupe)} |")
     print("| --- | ---: |" + " ---: |" * len(options.troupe))
-    for name, workload, clients in rows:
+    for name, workload, clients in CURRENT_ROWS + EARLIER_ROWS:
         if options.only in f"{name}, {clients}":
             counts = [count(options, testbed, troupe.resolve(), workload, clients) for troupe in options.troupe]
             print(f"| {name} | {clients} | {' | '.join(f'{one:,}' for one in counts)} |", flush=True)
+
+
+def count_current(options: argparse.Namespace, testbed: Testbed) -> dict[str, int]:
+    troupe = options.troupe[0].resolve()
+    return {
+        f"{name}, {clients}": count(options, testbed, troupe, workload, clients)
+        for name, workload, clients in CURRENT_ROWS
+    }
+
+
+def record(options: argparse.Namespace, testbed: Testbed) -> None:
+    baselines = json.loads(BASELINE.read_text())
+    baselines[platform.machine()] = {"requests": options.requests, "instructions": count_current(options, testbed)}
+    BASELINE.write_text(json.dumps(baselines, indent=2) + "\n")
+
+
+def check(options: argparse.Namespace, testbed: Testbed) -> None:
+    baseline = json.loads(BASELINE.read_text()).get(platform.machine())
+    if baseline is None:
+        raise Unavailable(f"{BASELINE.name} has no counts for {platform.machine()}; add them with --record")
+    options.requests = baseline["requests"]
+    print("| Workload, clients | Baseline | Now | Ratio |")
+    print("| --- | ---: | ---: | ---: |")
+    changed = []
+    for row, actual in count_current(options, testbed).items():
+        expected = baseline["instructions"][row]
+        print(f"| {row} | {expected:,} | {actual:,} | {actual / expected:.2f} |")
+        if abs(actual / expected - 1) > TOLERANCE:
+            changed.append(row)
+    if changed:
+        raise Failure(f"the counts of {changed} differ from the baseline; if that is intended, use --record")
+
+
+def run(options: argparse.Namespace, testbed: Testbed) -> None:
+    if not shutil.which("valgrind"):
+        raise Unavailable("valgrind is not installed")
+    options.action(options, testbed)
 
 
 if __name__ == "__main__":
@@ -204,4 +253,11 @@ if __name__ == "__main__":
     parser.add_argument("--requests", type=int, default=2000, help="requests per measurement (default: 2000)")
     parser.add_argument("--only", default="", metavar="TEXT", help="measure only rows that contain TEXT: 'add, 64'")
     parser.add_argument("--profiles", type=Path, metavar="DIR", help="keep callgrind's profiles in this directory")
-    main(partial(compare, parser.parse_args()))
+    actions = parser.add_mutually_exclusive_group()
+    actions.add_argument("--check", dest="action", action="store_const", const=check, help="compare with the baseline")
+    actions.add_argument("--record", dest="action", action="store_const", const=record, help="rewrite the baseline")
+    parser.set_defaults(action=compare)
+    arguments = parser.parse_args()
+    if arguments.action is not compare and (len(arguments.troupe) > 1 or arguments.only):
+        parser.error("--check and --record take one binary, and do not accept --only")
+    main(partial(run, arguments))

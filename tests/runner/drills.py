@@ -47,6 +47,10 @@ DRILLS = {
     "migration": Drill("Migrations through node kills, and of long and busy loops", script("migration_drill")),
     "stalled-turn": Drill("A turn that stalls all replicas, and its quarantine", script("stalled_turn")),
     "metering": Drill("CPU time against metered cost", script("metering")),
+    "instructions": Drill(
+        "The instructions of calls and steps against their baseline; needs valgrind",
+        "python3 -u tests/bench/instructions.py {troupe} --check",
+    ),
     "deploys": Drill("The storage and the delay that deploys cause", script("deploys")),
     "sequences": Drill(
         "Generated commits and rollbacks, checked against a ledger",
