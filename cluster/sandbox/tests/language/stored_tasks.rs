@@ -336,9 +336,10 @@ fn endless_async_work_ends_with_a_coded_error() {
         ..small_limits()
     };
     for (body, codes) in [
+        // A divided turn stores the chain of promises, which can exceed the limit of the state first.
         (
             "const f = () => Promise.resolve().then(f); await f()",
-            "E0401 E0402",
+            "E0401 E0402 E0408",
         ),
         ("for (;;) await null", "E0401 E0402"),
         (
@@ -355,7 +356,7 @@ fn endless_async_work_ends_with_a_coded_error() {
         ),
         (
             "const f = async () => { await null; await f() }; await f()",
-            "E0401 E0402",
+            "E0401 E0402 E0408",
         ),
         (
             "async function* f() { yield* f() } await f().next()",

@@ -322,13 +322,17 @@ fn copies_of_large_values_count_towards_the_limit_of_a_turn() {
             ..Run::new(&program, semantics)
         };
         run(Semantics::new(UNINDEXED)).complete(100);
-        run(LATEST).complete(10);
+        assert_eq!(run(LATEST).complete(10).len(), 1, "{body}");
         let (turns, _) = run(LATEST).record(100);
-        let code = vm::codes::LIMIT_INSTRUCTIONS.code;
-        assert!(
-            matches!(&turns[0].outcome, Outcome::Trapped { error } if error.code == code),
-            "{body}"
-        );
+        if body.starts_with("await") {
+            assert!(turns.len() > 1, "the turn was not divided: {body}");
+        } else {
+            let code = vm::codes::LIMIT_INSTRUCTIONS.code;
+            assert!(
+                matches!(&turns[0].outcome, Outcome::Trapped { error } if error.code == code),
+                "{body}"
+            );
+        }
     }
 }
 

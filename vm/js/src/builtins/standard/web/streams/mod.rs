@@ -7,14 +7,13 @@
 //! of the standard is created only if a script can observe it. In place of the others, a job is queued directly.
 
 mod callbacks;
+mod connectors;
 mod objects;
 mod pipe;
 mod queue;
 mod readable;
-mod reader;
 mod transform;
 mod writable;
-mod writer;
 
 use crate::builtins::support::{argument, natives};
 use crate::data::value::{HeapId, Value};
@@ -22,7 +21,10 @@ use crate::error::Trap;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
+use connectors::Connectors;
 use objects::{Fields, Kind, State, lock, stream};
+use readable::reader;
+use writable::writer;
 
 pub(super) static FAMILY: Family = Family {
     natives: natives! {
@@ -112,6 +114,24 @@ pub(super) static FAMILY: Family = Family {
 
 /// The instructions that an operation costs in addition to its call. It reads and writes a few dozen slots.
 const OPERATION_INSTRUCTIONS: u64 = 16;
+
+impl<'p> Connectors<'p> for Machine<'p> {
+    fn pull_transformer(&mut self, transformer: HeapId) -> Result<(), Trap> {
+        transform::pull(self, transformer)
+    }
+
+    fn write_to_transformer(&mut self, transformer: HeapId) -> Result<(), Trap> {
+        transform::write(self, transformer)
+    }
+
+    fn deliver_to_pipe(&mut self, pipe: HeapId, chunk: Value<'p>) -> Result<(), Trap> {
+        pipe::receive(self, pipe, chunk)
+    }
+
+    fn wake_pipe(&mut self, pipe: HeapId) -> Result<(), Trap> {
+        pipe::schedule(self, pipe)
+    }
+}
 
 /// Calls an operation with the object in the first argument, and with the second argument.
 fn on<'p>(

@@ -5,7 +5,9 @@
 
 use super::callbacks::Callback;
 use super::objects::{self, Fields, Kind, lock};
-use super::{OPERATION_INSTRUCTIONS, queue, reader, writable, writer};
+use super::readable::reader;
+use super::writable::{self, writer};
+use super::{OPERATION_INSTRUCTIONS, queue};
 use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Class, HeapNode, Slot};

@@ -2,9 +2,10 @@
 //!
 //! A request is the promise of a `read`, a pipe, or an object of the runtime with the methods `chunk`, `close` and `error`.
 
-use super::callbacks::{reject_field, settled};
-use super::objects::{self, Fields, Kind, State, lock, stream};
-use super::{OPERATION_INSTRUCTIONS, pipe, queue, readable};
+use super::super::callbacks::{reject_field, settled};
+use super::super::connectors::Connectors;
+use super::super::objects::{self, Fields, Kind, State, lock, stream};
+use super::super::{OPERATION_INSTRUCTIONS, queue};
 use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Class, HeapNode, Slot};
@@ -17,7 +18,7 @@ const REQUESTS: usize = lock::OWN;
 const RELEASED: &str = "the reader has released its lock on the stream";
 
 /// Makes an object the reader of a stream.
-pub(super) fn acquire<'p>(
+pub(in super::super) fn acquire<'p>(
     machine: &mut Machine<'p>,
     reader: HeapId,
     stream: Value<'p>,
@@ -26,7 +27,7 @@ pub(super) fn acquire<'p>(
     let id = objects::require(machine, &stream, Kind::Readable)?;
     let problem = if machine.link(id, stream::LOCK).is_some() {
         Some("the stream is locked by another reader")
-    } else if kind == Kind::ByobReader && !readable::is_byte_stream(machine, id) {
+    } else if kind == Kind::ByobReader && !super::is_byte_stream(machine, id) {
         Some("only a byte stream can have a BYOB reader")
     } else {
         None
@@ -56,13 +57,13 @@ pub(super) fn acquire<'p>(
     Ok(())
 }
 
-pub(super) fn release(machine: &mut Machine<'_>, reader: HeapId) -> Result<(), Trap> {
+pub(in super::super) fn release(machine: &mut Machine<'_>, reader: HeapId) -> Result<(), Trap> {
     let Some(id) = machine.link(reader, lock::STREAM) else {
         return Ok(());
     };
     let error = objects::type_error(machine, RELEASED);
     reject_field(machine, reader, lock::CLOSED, error)?;
-    if readable::is_byte_stream(machine, id) {
+    if super::is_byte_stream(machine, id) {
         machine.invoke(&machine.field(id, stream::HOOKS), "release", &[])?;
     }
     machine.set_field(id, stream::LOCK, Slot::Undefined);
@@ -71,7 +72,7 @@ pub(super) fn release(machine: &mut Machine<'_>, reader: HeapId) -> Result<(), T
 }
 
 /// `ReadableStreamDefaultReader.prototype.read`
-pub(super) fn read_as_promise<'p>(
+pub(in super::super) fn read_as_promise<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
 ) -> Completion<'p> {
@@ -86,20 +87,24 @@ pub(super) fn read_as_promise<'p>(
 }
 
 /// `ReadableStreamDefaultReaderRead`
-pub(super) fn read(machine: &mut Machine<'_>, reader: HeapId, request: HeapId) -> Result<(), Trap> {
+pub(in super::super) fn read(
+    machine: &mut Machine<'_>,
+    reader: HeapId,
+    request: HeapId,
+) -> Result<(), Trap> {
     let Some(id) = machine.link(reader, lock::STREAM) else {
         let error = objects::type_error(machine, RELEASED);
         return end_request(machine, request, Some(error));
     };
-    machine.set_field(id, readable::IS_DISTURBED, true);
+    machine.set_field(id, super::IS_DISTURBED, true);
     match machine.state_of(id) {
-        State::Open if readable::is_byte_stream(machine, id) => {
+        State::Open if super::is_byte_stream(machine, id) => {
             let hooks = machine.field(id, stream::HOOKS);
             machine
                 .invoke(&hooks, "serve", &[Value::Node(request)])
                 .map(drop)
         }
-        State::Open => readable::serve(machine, id, request),
+        State::Open => super::serve(machine, id, request),
         State::Closed => end_request(machine, request, None),
         _ => end_request(machine, request, Some(machine.field(id, stream::ERROR))),
     }
@@ -109,11 +114,11 @@ fn requests_of(machine: &Machine<'_>, stream: HeapId) -> Option<HeapId> {
     machine.link(machine.link(stream, stream::LOCK)?, REQUESTS)
 }
 
-pub(super) fn request_count(machine: &Machine<'_>, stream: HeapId) -> usize {
+pub(in super::super) fn request_count(machine: &Machine<'_>, stream: HeapId) -> usize {
     requests_of(machine, stream).map_or(0, |record| machine.node(record).slots.len())
 }
 
-pub(super) fn add_request<'p>(
+pub(in super::super) fn add_request<'p>(
     machine: &mut Machine<'p>,
     stream: HeapId,
     request: Value<'p>,
@@ -125,7 +130,7 @@ pub(super) fn add_request<'p>(
 }
 
 /// Removes the oldest request of a stream's reader.
-pub(super) fn take_request(
+pub(in super::super) fn take_request(
     machine: &mut Machine<'_>,
     stream: HeapId,
 ) -> Result<Option<HeapId>, Trap> {
@@ -140,13 +145,13 @@ pub(super) fn take_request(
 }
 
 /// Answers a request with a chunk.
-pub(super) fn deliver<'p>(
+pub(in super::super) fn deliver<'p>(
     machine: &mut Machine<'p>,
     request: HeapId,
     chunk: Value<'p>,
 ) -> Result<(), Trap> {
     if machine.is_kind(request, Kind::Pipe) {
-        pipe::receive(machine, request, chunk)
+        machine.deliver_to_pipe(request, chunk)
     } else if machine.node(request).class == Class::Promise {
         let result = machine.iterator_result(chunk, false)?;
         machine.resolve_promise(request, result)
@@ -158,7 +163,7 @@ pub(super) fn deliver<'p>(
 }
 
 /// Answers all requests of a reader with an error, or with the end of the stream.
-pub(super) fn end_requests<'p>(
+pub(in super::super) fn end_requests<'p>(
     machine: &mut Machine<'p>,
     reader: HeapId,
     error: Option<Value<'p>>,

@@ -1,10 +1,13 @@
 //! A writable stream and its controller. A chunk stays first in the queue until the sink has written it.
 
+pub(super) mod writer;
+
 use super::callbacks::{
     Callback, await_result, call_hook, reject_field, settle_field, settled, upon,
 };
+use super::connectors::Connectors;
 use super::objects::{self, Fields, Kind, State, lock, stream};
-use super::{queue, transform, writer};
+use super::queue;
 use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::Slot;
@@ -130,7 +133,7 @@ fn begin_write(machine: &mut Machine<'_>, id: HeapId) -> Result<(), Trap> {
         return on_written(id).schedule(machine);
     };
     if machine.is_kind(algorithm, Kind::Transformer) {
-        return transform::write(machine, algorithm);
+        return machine.write_to_transformer(algorithm);
     }
     let sink = machine.field(id, stream::UNDERLYING);
     let arguments = [

@@ -1,8 +1,11 @@
 //! A readable stream and its default controller. The hooks of a byte stream implement its controller instead.
 
+pub(super) mod reader;
+
 use super::callbacks::{Callback, await_result, call_hook, reject_field, settle_field, settled};
+use super::connectors::Connectors;
 use super::objects::{self, Fields, Kind, State, lock, stream};
-use super::{queue, reader, transform};
+use super::queue;
 use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::machine::Machine;
@@ -75,7 +78,7 @@ fn pull_if_needed(machine: &mut Machine<'_>, id: HeapId) -> Result<(), Trap> {
     }
     machine.set_field(id, stream::IS_BUSY, true);
     if machine.is_kind(algorithm, Kind::Transformer) {
-        return transform::pull(machine, algorithm);
+        return machine.pull_transformer(algorithm);
     }
     // A source may read another stream, whose source does the same. A long chain continues in a new job.
     if machine.is_deeply_nested() {

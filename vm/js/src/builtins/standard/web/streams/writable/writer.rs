@@ -1,8 +1,9 @@
 //! The writer of a stream.
 
-use super::callbacks::{reject_field, settled};
-use super::objects::{self, Fields, Kind, State, lock, stream};
-use super::{OPERATION_INSTRUCTIONS, pipe, queue, writable};
+use super::super::callbacks::{reject_field, settled};
+use super::super::connectors::Connectors;
+use super::super::objects::{self, Fields, Kind, State, lock, stream};
+use super::super::{OPERATION_INSTRUCTIONS, queue};
 use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::Slot;
@@ -12,12 +13,12 @@ use crate::machine::standard::Completion;
 /// The promise `ready`. Until a script asks for it, a boolean that says whether it has been fulfilled.
 const READY: usize = lock::OWN;
 /// The pipe that writes through this writer.
-pub(super) const PIPE: usize = lock::OWN + 1;
+pub(in super::super) const PIPE: usize = lock::OWN + 1;
 
 const RELEASED: &str = "the writer has released its lock on the stream";
 
 /// Makes an object the writer of a stream.
-pub(super) fn acquire<'p>(
+pub(in super::super) fn acquire<'p>(
     machine: &mut Machine<'p>,
     writer: HeapId,
     stream: Value<'p>,
@@ -30,8 +31,7 @@ pub(super) fn acquire<'p>(
     objects::brand(machine, writer, Kind::Writer, PIPE + 1)?;
     machine.set_field(writer, lock::STREAM, id);
     machine.set_field(id, stream::LOCK, writer);
-    let is_blocked =
-        writable::accepts_chunks(machine, id) && writable::has_backpressure(machine, id);
+    let is_blocked = super::accepts_chunks(machine, id) && super::has_backpressure(machine, id);
     machine.set_field(writer, READY, !is_blocked);
     let state = machine.state_of(id);
     let error = machine.field(id, stream::ERROR);
@@ -47,7 +47,7 @@ pub(super) fn acquire<'p>(
     Ok(())
 }
 
-pub(super) fn release(machine: &mut Machine<'_>, writer: HeapId) -> Result<(), Trap> {
+pub(in super::super) fn release(machine: &mut Machine<'_>, writer: HeapId) -> Result<(), Trap> {
     let Some(id) = machine.link(writer, lock::STREAM) else {
         return Ok(());
     };
@@ -60,13 +60,13 @@ pub(super) fn release(machine: &mut Machine<'_>, writer: HeapId) -> Result<(), T
 }
 
 /// Returns whether the promise `closed` is pending.
-pub(super) fn awaits_end(machine: &Machine<'_>, writer: HeapId) -> bool {
+pub(in super::super) fn awaits_end(machine: &Machine<'_>, writer: HeapId) -> bool {
     let closed = machine.link(writer, lock::CLOSED);
     closed.is_some_and(|promise| machine.outcome(promise).is_none())
 }
 
 /// Returns the promise `ready`.
-pub(super) fn ready<'p>(machine: &mut Machine<'p>, writer: HeapId) -> Completion<'p> {
+pub(in super::super) fn ready<'p>(machine: &mut Machine<'p>, writer: HeapId) -> Completion<'p> {
     if machine.link(writer, READY).is_none() {
         let promise = if machine.flag(writer, READY) {
             settled(machine, Ok(Value::Undefined))?
@@ -79,7 +79,7 @@ pub(super) fn ready<'p>(machine: &mut Machine<'p>, writer: HeapId) -> Completion
 }
 
 /// Fulfils `ready`, or replaces it with a pending promise.
-pub(super) fn set_ready(
+pub(in super::super) fn set_ready(
     machine: &mut Machine<'_>,
     writer: HeapId,
     is_ready: bool,
@@ -89,12 +89,12 @@ pub(super) fn set_ready(
         _ => machine.set_field(writer, READY, is_ready),
     }
     match machine.link(writer, PIPE) {
-        Some(pipe) if is_ready => pipe::schedule(machine, pipe),
+        Some(pipe) if is_ready => machine.wake_pipe(pipe),
         _ => Ok(()),
     }
 }
 
-pub(super) fn reject_ready<'p>(
+pub(in super::super) fn reject_ready<'p>(
     machine: &mut Machine<'p>,
     writer: HeapId,
     error: Value<'p>,
@@ -103,7 +103,7 @@ pub(super) fn reject_ready<'p>(
 }
 
 /// `WritableStreamDefaultWriter.prototype.write`
-pub(super) fn write_as_promise<'p>(
+pub(in super::super) fn write_as_promise<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
     chunk: Value<'p>,
@@ -122,7 +122,7 @@ pub(super) fn write_as_promise<'p>(
 }
 
 /// `WritableStreamDefaultWriterWrite`. Returns the reason if the stream does not accept the chunk.
-pub(super) fn write<'p>(
+pub(in super::super) fn write<'p>(
     machine: &mut Machine<'p>,
     writer: HeapId,
     chunk: Value<'p>,
@@ -134,16 +134,16 @@ pub(super) fn write<'p>(
     let size = queue::measure(machine, id, chunk);
     let size = match machine.caught(size)? {
         Ok(size) => size,
-        Err(error) => writable::fail(machine, id, error).map(|()| 1.0)?,
+        Err(error) => super::fail(machine, id, error).map(|()| 1.0)?,
     };
     // The function `size` may have released the lock.
     if machine.link(writer, lock::STREAM).is_none() {
         return Ok(Some(objects::type_error(machine, RELEASED)));
     }
-    let is_closing = writable::is_closing(machine, id);
+    let is_closing = super::is_closing(machine, id);
     Ok(match machine.state_of(id) {
         State::Open if !is_closing => {
-            writable::enqueue(machine, id, chunk, size, promise).map(|()| None)?
+            super::enqueue(machine, id, chunk, size, promise).map(|()| None)?
         }
         State::Erroring if !is_closing => Some(machine.field(id, stream::ERROR)),
         State::Errored => Some(machine.field(id, stream::ERROR)),
