@@ -94,8 +94,11 @@ impl Backlog {
             || allowed_turns > 0
             || has_streamed
             || tasks.table().continuation().is_some();
+        // The later turns no longer see the large reply, so the continuation must store the allowance.
+        let keeps_allowance = semantics.divides_all_turns() && allowed_turns == TURNS_MAX;
         is_needed.then(|| Backlog {
             allowed_turns,
+            earned_turns: if keeps_allowance { TURNS_MAX } else { 0 },
             has_streamed,
             ..Backlog::default()
         })
@@ -148,6 +151,11 @@ impl<'p> Scheduler<'_, 'p> {
             held.pop_front().and_then(|id| self.held_input(id))
         };
         self.backlog().held = held;
+        if self.setting.context.semantics.divides_all_turns()
+            && next.as_ref().is_some_and(is_large_reply)
+        {
+            self.backlog().earned_turns = TURNS_MAX;
+        }
         next.map_or(Ok(Step::Continue), |input| self.deliver(input))
     }
 
@@ -171,7 +179,9 @@ impl<'p> Scheduler<'_, 'p> {
             self.machine.restore_jobs(jobs)?;
             self.machine.state.is_timer_turn = is_timer_turn;
             self.backlog().turns = turns as u32 + 1;
-            self.backlog().earned_turns = self.machine.node(jobs).word.min(TURNS_MAX);
+            let stored = self.machine.node(jobs).word.min(TURNS_MAX);
+            let backlog = self.backlog();
+            backlog.earned_turns = backlog.earned_turns.max(stored);
         }
         self.backlog().is_resumed = true;
         Ok(held)
