@@ -33,8 +33,10 @@ from testbed import HOST, Failure, Testbed, Unavailable, main, plain_request, un
 
 SCRIPTS = Path(__file__).resolve().parents[2] / "node/bench/src/workers"
 INSTANCES = 200
+# Under callgrind, more clients make the node reject requests as overloaded.
+CLIENTS = 8
 BASELINE = Path(__file__).with_suffix(".json")
-# The periodic work of a node and the size of its batches change a count by a few percent.
+# The periodic work of a node and the size of its batches change a count by up to 7%.
 TOLERANCE = 0.1
 
 
@@ -186,18 +188,18 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
 # Each row has a name, a workload and a number of clients.
 CURRENT_ROWS: list[tuple[str, Workload, int]] = [
     ("actor add", ActorAdds(), 1),
-    ("actor add", ActorAdds(), 64),
-    ("actor hop", ActorHops(), 64),
-    ("step of edition 3", Steps(3), 64),
+    ("actor add", ActorAdds(), CLIENTS),
+    ("actor hop", ActorHops(), CLIENTS),
+    ("step of edition 3", Steps(3), CLIENTS),
 ]
 EARLIER_ROWS: list[tuple[str, Workload, int]] = [
     ("tree add", Adds(), 1),
-    ("tree add", Adds(), 64),
-    ("tree workflow", Workflows(), 64),
-    ("tree hop", Hops(), 64),
-    ("class-adds", ClassAdds(), 64),
-    ("async-workflow", AsyncWorkflows(), 64),
-    ("step of edition 2", Steps(2), 64),
+    ("tree add", Adds(), CLIENTS),
+    ("tree workflow", Workflows(), CLIENTS),
+    ("tree hop", Hops(), CLIENTS),
+    ("class-adds", ClassAdds(), CLIENTS),
+    ("async-workflow", AsyncWorkflows(), CLIENTS),
+    ("step of edition 2", Steps(2), CLIENTS),
 ]
 
 
@@ -250,8 +252,8 @@ def run(options: argparse.Namespace, testbed: Testbed) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("troupe", type=Path, nargs="+", help="release binaries")
-    parser.add_argument("--requests", type=int, default=2000, help="requests per measurement (default: 2000)")
-    parser.add_argument("--only", default="", metavar="TEXT", help="measure only rows that contain TEXT: 'add, 64'")
+    parser.add_argument("--requests", type=int, default=300, help="requests per measurement (default: 300)")
+    parser.add_argument("--only", default="", metavar="TEXT", help="measure only rows that contain TEXT: 'add, 8'")
     parser.add_argument("--profiles", type=Path, metavar="DIR", help="keep callgrind's profiles in this directory")
     actions = parser.add_mutually_exclusive_group()
     actions.add_argument("--check", dest="action", action="store_const", const=check, help="compare with the baseline")
