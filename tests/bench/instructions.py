@@ -5,7 +5,7 @@ Each binary runs each workload on a new node under callgrind, with default setti
 depends on the machine's load, so it can settle a difference of a few percent. It excludes the kernel, and includes the
 node's periodic work. The responses to adds and workflows are verified.
 
-With --check, the workloads of edition 3 must be within 10% of instructions.json, the baseline. A count that is much
+With --check, three workloads of edition 3 must be within 10% of instructions.json, the baseline. A count that is much
 lower also fails, because an outdated baseline would hide the next regression. --record rewrites the baseline.
 
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage, 3 if valgrind is not installed.
@@ -36,7 +36,7 @@ INSTANCES = 200
 # Under callgrind, more clients make the node reject requests as overloaded.
 CLIENTS = 8
 BASELINE = Path(__file__).with_suffix(".json")
-# The periodic work of a node and the size of its batches change a count by up to 7%.
+# The periodic work of a node and the size of its batches change a count by a few percent.
 TOLERANCE = 0.1
 
 
@@ -186,13 +186,14 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
 
 
 # Each row has a name, a workload and a number of clients.
-CURRENT_ROWS: list[tuple[str, Workload, int]] = [
+BASELINE_ROWS: list[tuple[str, Workload, int]] = [
     ("actor add", ActorAdds(), 1),
-    ("actor add", ActorAdds(), CLIENTS),
     ("actor hop", ActorHops(), CLIENTS),
     ("step of edition 3", Steps(3), CLIENTS),
 ]
-EARLIER_ROWS: list[tuple[str, Workload, int]] = [
+OTHER_ROWS: list[tuple[str, Workload, int]] = [
+    # The sizes of its batches change this count by up to 30%, which is too much for a baseline.
+    ("actor add", ActorAdds(), CLIENTS),
     ("tree add", Adds(), 1),
     ("tree add", Adds(), CLIENTS),
     ("tree workflow", Workflows(), CLIENTS),
@@ -206,23 +207,23 @@ EARLIER_ROWS: list[tuple[str, Workload, int]] = [
 def compare(options: argparse.Namespace, testbed: Testbed) -> None:
     print(f"| Workload | Clients | {' | '.join(troupe.name for troupe in options.troupe)} |")
     print("| --- | ---: |" + " ---: |" * len(options.troupe))
-    for name, workload, clients in CURRENT_ROWS + EARLIER_ROWS:
+    for name, workload, clients in BASELINE_ROWS + OTHER_ROWS:
         if options.only in f"{name}, {clients}":
             counts = [count(options, testbed, troupe.resolve(), workload, clients) for troupe in options.troupe]
             print(f"| {name} | {clients} | {' | '.join(f'{one:,}' for one in counts)} |", flush=True)
 
 
-def count_current(options: argparse.Namespace, testbed: Testbed) -> dict[str, int]:
+def count_baseline_rows(options: argparse.Namespace, testbed: Testbed) -> dict[str, int]:
     troupe = options.troupe[0].resolve()
     return {
         f"{name}, {clients}": count(options, testbed, troupe, workload, clients)
-        for name, workload, clients in CURRENT_ROWS
+        for name, workload, clients in BASELINE_ROWS
     }
 
 
 def record(options: argparse.Namespace, testbed: Testbed) -> None:
     baselines = json.loads(BASELINE.read_text())
-    baselines[platform.machine()] = {"requests": options.requests, "instructions": count_current(options, testbed)}
+    baselines[platform.machine()] = {"requests": options.requests, "instructions": count_baseline_rows(options, testbed)}
     BASELINE.write_text(json.dumps(baselines, indent=2) + "\n")
 
 
@@ -234,7 +235,7 @@ def check(options: argparse.Namespace, testbed: Testbed) -> None:
     print("| Workload, clients | Baseline | Now | Ratio |")
     print("| --- | ---: | ---: | ---: |")
     changed = []
-    for row, actual in count_current(options, testbed).items():
+    for row, actual in count_baseline_rows(options, testbed).items():
         expected = baseline["instructions"][row]
         print(f"| {row} | {expected:,} | {actual:,} | {actual / expected:.2f} |")
         if abs(actual / expected - 1) > TOLERANCE:
