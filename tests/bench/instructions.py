@@ -223,7 +223,8 @@ def count_baseline_rows(options: argparse.Namespace, testbed: Testbed) -> dict[s
 
 def record(options: argparse.Namespace, testbed: Testbed) -> None:
     baselines = json.loads(BASELINE.read_text())
-    baselines[platform.machine()] = {"requests": options.requests, "instructions": count_baseline_rows(options, testbed)}
+    counts = count_baseline_rows(options, testbed)
+    baselines[platform.machine()] = {"requests": options.requests, "instructions": counts}
     BASELINE.write_text(json.dumps(baselines, indent=2) + "\n")
 
 
