@@ -30,7 +30,8 @@ pub enum ReplyStatus {
     Owed(u64),
 }
 
-/// What a waiting client knows about its reply. It saves decoding the instance, whose cost grows with its size.
+/// The state of a client's wait for a reply. With it, a status query does not need to decode the instance, which is slow
+/// if the instance is large.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Expectation {
     /// Whether the message has asked for a reply, which a method then always gives.
