@@ -15,7 +15,7 @@ linter=${1:-}
 scripts='\.[cm]?[jt]s$'
 tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/(agent|formats|generated|live|model/(project|edges)|platform|released|retries|suites|sdk/programs|bench/programs)/'
 packages='^(node/console|sdk|node/src/templates/app|examples/agent)/'
-runtime=vm/compiler/runtime
+runtime=vm/runtime
 case $linter in
   shellcheck | ruff | mypy | oxlint) tool=$(tests/services/tool.sh "$linter") ;;
   tsc) tool=$(tests/services/typescript.sh) ;;

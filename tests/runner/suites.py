@@ -93,7 +93,7 @@ def properties(context: Context) -> None:
 
 
 def runtime(context: Context) -> None:
-    """The model and platform scripts on the files in vm/compiler/runtime, without Cargo."""
+    """The model and platform scripts on the files in vm/runtime, without Cargo."""
     troupe = context.options.binary or TARGET / "debug/troupe"
     if not troupe.is_file():
         raise SetupError("this suite needs a debug binary; run `cargo build` once")

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Bundles the libraries of vm/compiler/runtime in place, so that a debug binary can use it as TROUPE_RUNTIME_DIR.
+# Bundles the libraries of vm/runtime in place, so that a debug binary can use it as TROUPE_RUNTIME_DIR.
 #
 #   tests/services/runtime.sh [--print-path]
 #
@@ -8,7 +8,7 @@
 . "$(dirname "$0")/lib.sh"
 read_options "$@"
 
-runtime=$(cd "$services_dir/../../vm/compiler/runtime" && pwd)
+runtime=$(cd "$services_dir/../../vm/runtime" && pwd)
 project=$runtime/libraries
 stamp=$project/node_modules/.built
 inputs=$(find "$project" -maxdepth 1 -type f -exec cksum {} + | sort)

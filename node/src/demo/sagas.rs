@@ -1,4 +1,4 @@
-//! Runs the sagas of `examples/async/booking.ts`, and holds each in the middle of a step or an undo until the crash.
+//! Runs the sagas of `examples/workflows/booking.ts`, and holds each in the middle of a step or an undo until the crash.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{SystemTime, UNIX_EPOCH};

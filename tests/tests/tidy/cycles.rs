@@ -136,7 +136,7 @@ fn a_cycle_has_exactly_the_mutually_reachable_modules() {
 fn the_files_of_the_runtime_have_no_import_cycles() {
     let mut edges = Edges::new();
     for source in all() {
-        let file = source.path.strip_prefix("vm/compiler/runtime/");
+        let file = source.path.strip_prefix("vm/runtime/");
         let Some(file) = file.filter(|file| file.ends_with(".ts")) else {
             continue;
         };

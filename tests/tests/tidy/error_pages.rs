@@ -84,7 +84,7 @@ fn codes() -> BTreeMap<String, String> {
     }
     for source in all()
         .iter()
-        .filter(|source| source.path.starts_with("vm/compiler/runtime/"))
+        .filter(|source| source.path.starts_with("vm/runtime/"))
     {
         for code in source.text.split('"').filter(|text| is_code(text)) {
             codes

@@ -17,7 +17,7 @@ const CALLERS: [&str; 8] = [
     "vm/src/tasks/turn/keys/mod.rs",
 ];
 
-/// The files of `vm/compiler/runtime` whose objects stored runs hold, with their hashes.
+/// The files of `vm/runtime` whose objects stored runs hold, with their hashes.
 const RELEASED_FILES: [(&str, &str); 8] = [
     ("steps.ts", "9a39c6c28824262f"),
     ("tasks.ts", "457782fbf1454ef7"),
@@ -52,7 +52,7 @@ fn only_listed_files_use_frozen_modules() {
 #[test]
 fn the_released_files_of_the_runtime_are_unchanged() {
     for (path, expected) in RELEASED_FILES {
-        let bytes = std::fs::read(root().join("vm/compiler/runtime").join(path)).unwrap();
+        let bytes = std::fs::read(root().join("vm/runtime").join(path)).unwrap();
         let hash = ring::digest::digest(&ring::digest::SHA256, &bytes);
         let hash = format!("{hash:?}");
         assert!(

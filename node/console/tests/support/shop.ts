@@ -1,4 +1,4 @@
-// Deploys `examples/shop-edition-1` to a namespace, and fills it with orders in every status.
+// Deploys `examples/legacy/shop` to a namespace, and fills it with orders in every status.
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
@@ -42,7 +42,7 @@ function pick<T>(values: readonly T[], index: number): T {
 }
 
 export function shopSource(file: "order.ts" | "stock.ts" | "account.ts" | "report.ts"): string {
-  return readFileSync(path.join(REPOSITORY, "examples/shop-edition-1", file), "utf8");
+  return readFileSync(path.join(REPOSITORY, "examples/legacy/shop", file), "utf8");
 }
 
 /** Returns `order.ts` with one passage replaced. */

@@ -1,4 +1,4 @@
-//! Adds the APIs that are written in TypeScript (`vm/compiler/runtime`) to the programs that use them.
+//! Adds the APIs that are written in TypeScript (`vm/runtime`) to the programs that use them.
 //!
 //! They are compiled into each such program, so a running instance keeps their behaviour when the node is upgraded.
 

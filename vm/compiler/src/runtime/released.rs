@@ -21,42 +21,42 @@ const STEPS: &str = "steps.ts";
 const FILES: &[RuntimeFile] = &[
     RuntimeFile {
         name: "tasks.ts",
-        text: include_str!("../../runtime/tasks.ts"),
+        text: include_str!("../../../runtime/tasks.ts"),
         globals: &[],
     },
     RuntimeFile {
         name: STEPS,
-        text: include_str!("../../runtime/steps.ts"),
+        text: include_str!("../../../runtime/steps.ts"),
         globals: &[],
     },
     RuntimeFile {
         name: "exceptions.ts",
-        text: include_str!("../../runtime/legacy/exceptions.ts"),
+        text: include_str!("../../../runtime/legacy/exceptions.ts"),
         globals: &["DOMException"],
     },
     RuntimeFile {
         name: "events.ts",
-        text: include_str!("../../runtime/legacy/events.ts"),
+        text: include_str!("../../../runtime/legacy/events.ts"),
         globals: &["AbortController", "AbortSignal", "Event", "EventTarget"],
     },
     RuntimeFile {
         name: "encoding.ts",
-        text: include_str!("../../runtime/legacy/encoding.ts"),
+        text: include_str!("../../../runtime/legacy/encoding.ts"),
         globals: &["TextDecoder", "TextEncoder", "atob", "btoa"],
     },
     RuntimeFile {
         name: "crypto.ts",
-        text: include_str!("../../runtime/legacy/crypto.ts"),
+        text: include_str!("../../../runtime/legacy/crypto.ts"),
         globals: &["CryptoKey", "crypto"],
     },
     RuntimeFile {
         name: "url.ts",
-        text: include_str!("../../runtime/legacy/url.ts"),
+        text: include_str!("../../../runtime/legacy/url.ts"),
         globals: &["URL", "URLSearchParams"],
     },
     RuntimeFile {
         name: "fetch.ts",
-        text: include_str!("../../runtime/legacy/fetch.ts"),
+        text: include_str!("../../../runtime/legacy/fetch.ts"),
         globals: &["Headers", "Request", "Response", "fetch"],
     },
 ];

@@ -1,4 +1,4 @@
-//! The byte-level operations of the web APIs. The classes that scripts see are in `vm/compiler/runtime`, whose
+//! The byte-level operations of the web APIs. The classes that scripts see are in `vm/runtime`, whose
 //! `runtime.d.ts` and `natives.d.ts` describe each function.
 //!
 //! Every program stores the functions named `runtime.…`. It stores one named `#native.…` only if a runtime file asks for

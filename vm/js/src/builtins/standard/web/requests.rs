@@ -1,7 +1,7 @@
 //! The fast path of `fetch`, for URLs and headers that need no conversion.
 //!
 //! Each function returns `undefined` for anything else, including every invalid input, and runs no script code. The
-//! general path in `vm/compiler/runtime/web/fetch` then produces the result or the error.
+//! general path in `vm/runtime/web/fetch` then produces the result or the error.
 
 use url::Url;
 

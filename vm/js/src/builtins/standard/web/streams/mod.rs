@@ -1,7 +1,7 @@
 //! The state machines of the Streams standard, for default streams, transforms and pipes.
 //!
 //! These functions move chunks. The classes that scripts see, and the work that happens once per stream, are in
-//! `vm/compiler/runtime/web/streams`, whose `natives.d.ts` describes each function.
+//! `vm/runtime/web/streams`, whose `natives.d.ts` describes each function.
 //!
 //! The state of a stream is in the slots of its own object, so it is stored and migrated like any other value. A promise
 //! of the standard is created only if a script can observe it. In place of the others, a job is queued directly.
