@@ -1,0 +1,138 @@
+"""The guides to changing code that is running: deploys, migration and resuming."""
+
+import json
+from typing import Any
+
+from page import Page, covers
+
+PROJECT = {"name": "shop", "edition": 3, "retries": "requests"}
+
+
+def start_empty_node(page: Page) -> None:
+    """Unlike a node that watches scripts, this one deploys only when the test asks."""
+    page.run(f"(cd {page.logs} && exec troupe dev) >{page.logs}/node 2>&1 & server=$!")
+    page.wait_for(f"curl --silent --output /dev/null --write-out '%{{http_code}}' {page.url}/readyz", "200")
+
+
+def state_of(page: Page, worker: str, key: str) -> Any:
+    return page.get(f"/v1/workers/{worker}/instances/{key}")["state"][0]
+
+
+def bank(*methods: str) -> str:
+    """Returns a script whose actor answers the calls of `service("Bank")`."""
+    return f'import {{ actor }} from "troupe";\nexport const Bank = actor(class {{ {" ".join(methods)} }});\n'
+
+
+@covers("docs/guides/deploys.md")
+def deploys(page: Page) -> None:
+    page.write("troupe.project.json", json.dumps({**PROJECT, "entries": ["account.js", "order.js"]}))
+    page.write("account.js", EURO_ACCOUNT)
+    page.write("order.js", order_returning(1))
+    start_empty_node(page)
+    page.run("troupe deploy")
+    page.run("troupe call Account/ann deposit 5")
+    page.write("order.js", order_returning(2))
+    page.run("troupe deploy")
+
+    page.write("account.js", EURO_ACCOUNT.replace("euros", "cents"))
+    assert "E-deploy-undecided" in page.run("troupe deploy 2>&1", status=1)
+    page.write("account.js", page.take("export const Account"))
+    page.run("troupe deploy")
+    page.run("troupe call Account/ann deposit 200")
+    assert state_of(page, "Account", "ann") == {"cents": 700}
+
+    page.run_block("troupe rollback")
+    assert state_of(page, "Account", "ann") == {"euros": 7}
+    page.run("troupe start Order --key 7")
+    assert json.loads(page.run("troupe result Order/7 --wait")) == 1
+    check_upgrade(page)
+
+
+def check_upgrade(page: Page) -> None:
+    page.stop_server()
+    page.run("mkdir plans && cd plans")
+    page.use_new_project_rules()
+    plan = page.take("export const Plan")
+    page.write("plan.js", plan)
+    page.write("bank.js", bank("charges = [];", "charge(customer, cents) { this.charges.push(cents); }"))
+    page.run("troupe dev bank.js --clock skipping")
+    page.run("troupe deploy plan.js")
+    page.run("""troupe start Plan --key ann --input '"ann"'""")
+    page.wait_for("troupe get Plan/ann", 'sleep("30d")')
+    page.write("plan.js", plan.replace("900", "950"))
+    page.run("troupe deploy plan.js")
+    page.run(f"""curl --fail {page.url}/v1/dev/clock -d '{{ "advance": "31d" }}'""")
+    page.wait_for("troupe get Bank/default", '"charges":[900,950]')
+
+
+EURO_ACCOUNT = """
+import { actor } from "troupe";
+
+export const Account = actor(class {
+  euros = 0;
+  deposit(euros) { this.euros += euros; }
+});
+"""
+
+
+def order_returning(value: int) -> str:
+    return f'import {{ workflow }} from "troupe";\nexport const Order = workflow(async () => {value});\n'
+
+
+@covers("docs/guides/migration.md")
+def migration(page: Page) -> None:
+    page.use_new_project_rules()
+    orders = page.take("// orders.js")
+    page.write("orders.js", orders)
+    page.write("bank.js", bank("charge(cents) {}", "screen() { this.screened = true; }"))
+    page.run("troupe dev bank.js")
+    page.run("troupe deploy orders.js")
+    page.run("""troupe start Purchase --key 7 --input '{ "cents": 500 }'""")
+    page.wait_for("troupe get Purchase/7", "orders.js:9")
+
+    screen = 'await step("screen", () => service("Bank").screen());\n'
+    page.write("orders.js", orders.replace("await step", screen + "await step"))
+    page.run_block("--migrate --dry-run", status=1)
+
+    wait = "await until(() => this.packed);\n"
+    page.write("orders.js", orders.replace(wait, wait + screen))
+    page.run("troupe deploy orders.js --migrate --strict")
+    page.run("troupe call Purchase/7 pack")
+    page.run("troupe result Purchase/7 --wait")
+    assert state_of(page, "Bank", "default") == {"screened": True}
+
+
+@covers("docs/guides/resume.md")
+def resume(page: Page) -> None:
+    page.use_new_project_rules()
+    fixed = BROKEN_ORDER.replace("charge.receipt.id", "charge.id")
+    page.write("order.ts", BROKEN_ORDER)
+    page.write("order-fixed.ts", fixed)
+    page.run_tests(page.take("order.resume(Fixed)"))
+
+    page.write("bank.js", bank("charges = 0;", "charge(cents) { return { id: `ch_${++this.charges}` }; }"))
+    page.run("troupe dev bank.js")
+    page.run("troupe deploy order.ts")
+    keys = ("7", "8", "9")
+    for key in keys:
+        page.run(f"""troupe start Order --key {key} --input '{{ "cents": 500 }}'""")
+        page.wait_for(f"troupe get Order/{key}", "suspended")
+    page.write("order.ts", fixed)
+    assert "order.ts:9" in page.run_block("troupe problems")
+    results = [json.loads(page.run(f"troupe result Order/{key} --wait")) for key in keys]
+    assert results == ["ch_1", "ch_2", "ch_3"]
+    assert state_of(page, "Bank", "default") == {"charges": 3}
+
+
+# The page names the line of the bug.
+BROKEN_ORDER = """import { service, step, workflow } from "troupe";
+
+const bank = service("Bank");
+
+export const Order = workflow(async (order: { cents: number }) => {
+  const charge = await step("charge", () => {
+    return bank.charge(order.cents);
+  });
+  return charge.receipt.id;
+});
+"""
