@@ -90,6 +90,10 @@ test("a decision resumes a run that a step has suspended", async ({ page, freshN
   await expect(button("Resend")).toBeHidden();
 
   await open("failed");
+  await ns.post("/workers/Payout/pause");
+  await expect(button("Resume")).toBeDisabled();
+  await ns.post("/workers/Payout/resume");
+  await expect(button("Resume")).toBeEnabled();
   await button("Fail").click();
   await expect(button("Fail request")).toBeDisabled();
   await page.getByRole("textbox", { name: "Reason" }).fill("no longer needed");
@@ -97,11 +101,17 @@ test("a decision resumes a run that a step has suspended", async ({ page, freshN
   expect((await ns.waitFor("Payout/failed", "failed")).error?.message).toContain("no longer needed");
 });
 
-const PARCEL = `import { FinalError, actor, remote, step, workflow } from "troupe";
+const PARCEL = `import { FinalError, actor, remote, saga, step, workflow } from "troupe";
 export const Carrier = actor(class {
+  book() {}
+  release() {}
   ship(zip) { if (zip.length < 5) throw new FinalError("the ZIP code is too short"); return zip; }
 });
-export const Parcel = workflow(() => step("ship", () => remote(Carrier, 1).ship("123")));`;
+export const Parcel = workflow(() => step("ship", () => remote(Carrier, 1).ship("123")));
+export const Freight = workflow(() => saga(async () => {
+  await step("book", () => remote(Carrier, 1).book(), { undo: () => remote(Carrier, 1).release() });
+  await step("ship", () => remote(Carrier, 1).ship("456"));
+}));`;
 
 test("a failed workflow continues at its refused request after a fix", async ({ page, freshNamespace }) => {
   const ns = await freshNamespace({ empty: true });
@@ -113,4 +123,16 @@ test("a failed workflow continues at its refused request after a fix", async ({ 
   await ns.deploy({ "parcel.js": PARCEL.replace('"123"', '"00123"') });
   await page.getByRole("button", { name: "Resume", exact: true }).click();
   expect((await ns.waitFor("Parcel/a", "completed")).result).toBe("00123");
+
+  // A workflow that has run an undo cannot continue.
+  await ns.post("/workers/Freight/instances", { key: "a" });
+  await ns.waitFor("Freight/a", "failed");
+  await page.goto(`/console/ns/${ns.namespace}/instances/Freight/a`);
+  await expect(page.getByRole("button", { name: "Resume", exact: true })).toBeDisabled();
+  const undo = page.getByRole("table", { name: "Turns" }).getByRole("row", { name: "The undo succeeded" });
+  await expect(undo).toContainText("run failed");
+
+  await page.goto(`/console/ns/${ns.namespace}/instances`);
+  await page.getByRole("button", { name: "Act on all matching" }).click();
+  await expect(page.getByRole("menuitem", { name: "Resume…" })).toContainText("filter by the status failed");
 });

@@ -57,5 +57,9 @@ test("shows the schedules of an actor as a table", async ({ page, freshNamespace
   await expect(rows.filter({ hasText: "trial" })).toContainText(/Once.*bill.*2099/);
   await expect(page.getByRole("tabpanel")).toContainText("cents");
   await expect(page.getByRole("tabpanel")).not.toContainText("timer");
+  await expect(page.getByText("actor", { exact: true })).toBeVisible();
+  await expect(page.getByRole("heading", { name: "Fields" })).toBeVisible();
   await checkScreen(page, "actor-schedules");
+  await page.getByRole("button", { name: "Send", exact: true }).click();
+  await expect(page.getByRole("combobox", { name: "Method" })).toBeVisible();
 });

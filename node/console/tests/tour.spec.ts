@@ -32,6 +32,7 @@ test("a stuck order continues with an operator's answer", async ({ page, freshNa
   await page.goto(`/console/ns/${ns.namespace}/instances/Order/17`);
   await expect(diagnosis(page)).toContainText("card network unavailable");
   await expect(diagnosis(page)).toContainText('step("charge"');
+  await expect(page.getByText("workflow", { exact: true })).toBeVisible();
   await checkScreen(page, "tour-stuck");
   await button(page, "Cancel").click();
   await expect(page.getByRole("list", { name: "Undos that will run" })).toContainText("reserve");

@@ -71,6 +71,11 @@ export function statusTone(status: string): Tone {
   return STYLES.get(status)?.tone ?? "neutral";
 }
 
+/** Returns the words for the outcome of a turn. Beside a reply, "failed" alone would seem to describe its call. */
+export function outcomeLabel(input: string, outcome: string): string {
+  return input === "reply" && outcome === "failed" ? "run failed" : outcome;
+}
+
 /** Returns the shape of a status, or that of its tone if the status has none. */
 export function statusIcon(status: string, tone: Tone = statusTone(status)): LucideIcon {
   const style = STYLES.get(status);

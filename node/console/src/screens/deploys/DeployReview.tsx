@@ -14,11 +14,12 @@ import { troupe } from "../../lib/command";
 import { plural } from "../../lib/format";
 import { useGo } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
+import { workerKind } from "../../lib/terms";
 import { deploy, migrate, programFiles, sideEffects } from "./deploy";
 import { Diagnostics } from "./Diagnostics";
 import { type Draft, type SourceFile, toRequest } from "./draft";
 import { Consequences, DryRun, type DryRunProps, notReviewed } from "./DryRun";
-import { type Location, NO_OVERRIDES, overrideFlags, type Overrides, totals, workerKind } from "./plan";
+import { type Location, NO_OVERRIDES, overrideFlags, type Overrides, totals } from "./plan";
 import { ONCE } from "./queries";
 import { DiffFromVersion, SourceDiff } from "./SourceDiff";
 

@@ -16,7 +16,7 @@ import { troupe } from "../../lib/command";
 import { formatCount } from "../../lib/format";
 import { useGo } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
-import { workerKind } from "./plan";
+import { workerKind } from "../../lib/terms";
 import { RecentMigrations } from "./RecentMigrations";
 import { Releases } from "./Releases";
 

@@ -13,6 +13,7 @@ import { Section } from "../../components/Section";
 import { formatTime } from "../../lib/format";
 import { useGo, useUrlState } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
+import { handlerTerm, hasWorkflows, versionKind } from "../../lib/terms";
 import { useTimeZone } from "../../lib/time";
 import classes from "./deploys.module.css";
 import { findFile } from "./plan";
@@ -21,13 +22,6 @@ import { SourceDiff } from "./SourceDiff";
 
 type Details = Schemas["VersionDetails"];
 type Props = { name: string; versions: Schemas["VersionView"][] };
-
-const KINDS: Record<Details["kind"], string> = {
-  tree: "Command tree",
-  async: "Async function",
-  class: "Class",
-  reactive: "Reactive function",
-};
 
 function Names({ names }: { names: string[] }): ReactNode {
   if (names.length === 0) return "none";
@@ -43,15 +37,19 @@ function Names({ names }: { names: string[] }): ReactNode {
 }
 
 function Interface({ details }: { details: Details }): ReactNode {
-  const options = Object.entries(details.options).map(([name, value]) => `${name}: ${value}`);
+  const { kind, edition, handlers } = details;
+  const options = Object.entries(details.options)
+    // `actor` implies this option; its script does not state it.
+    .filter(([name]) => name !== "daemon" || !hasWorkflows(edition))
+    .map(([name, value]) => `${name}: ${value}`);
   return (
     <Box p="md">
       <Facts
         layout="rows"
         items={[
-          { label: "Written as", value: KINDS[details.kind] },
+          { label: "Written as", value: versionKind(details) },
           { label: "Options", value: <Names names={options} /> },
-          details.kind === "class" && { label: "Handlers", value: <Names names={details.handlers} /> },
+          kind === "class" && { label: `${handlerTerm(edition)}s`, value: <Names names={handlers} /> },
           { label: "Queries", value: <Names names={details.queries} /> },
         ]}
       />

@@ -124,10 +124,3 @@ export function totals(workers: Schemas["MigratedView"][]): Totals {
   for (const wait of workers.flatMap((worker) => worker.waits)) sum[wait.to ? "movable" : "blocked"] += wait.instances;
   return sum;
 }
-
-/** Describes how a worker is addressed, in the words of `troupe list --deployed`. */
-export function workerKind({ reactive, daemon, keyed }: Schemas["WorkerView"]): string {
-  if (reactive) return "reactive function";
-  if (daemon) return keyed ? "daemon, by key" : "daemon";
-  return keyed ? "by key" : "ephemeral";
-}

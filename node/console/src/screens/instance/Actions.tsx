@@ -13,10 +13,20 @@ import { RouterLink, TraceLink } from "../../components/links";
 import { newIdempotencyKey } from "../../lib/browser";
 import { troupe } from "../../lib/command";
 import { paths } from "../../lib/paths";
+import { hasWorkflows } from "../../lib/terms";
 import { usePastStep } from "../past";
 import { SendDialog } from "../send/SendDialog";
 import { Consequences, type Ending } from "./Consequences";
-import { addressOf, IN_THE_PAST, type Instance, isRunning, pathOf, type ScopeProps } from "./model";
+import {
+  addressOf,
+  IN_THE_PAST,
+  type Instance,
+  isRunning,
+  pathOf,
+  requiresDecision,
+  type ScopeProps,
+  workerPaused,
+} from "./model";
 import { useLatestStep } from "./queries";
 import { useErasure } from "./useErasure";
 
@@ -68,13 +78,20 @@ function useEnding(instance: Instance, ending: Ending, disabledReason: string | 
   };
 }
 
-/** Returns whether the run has failed, and may be able to continue at its refused request. The node decides. */
-function mayContinue({ status, edition }: Instance): boolean {
-  return status === "failed" && (edition ?? 0) >= 3;
+function isFailedWorkflow({ status, edition }: Instance): boolean {
+  return status === "failed" && hasWorkflows(edition);
+}
+
+/** Returns why a resume would not continue a paused, suspended or failed run. */
+function resumeProblem(instance: Instance): string | false {
+  if (instance.can_continue === false) return "The run cannot continue after this failure. Restart starts a new one.";
+  if (instance.is_worker_paused) return workerPaused(instance);
+  return requiresDecision(instance) && "The run needs a decision: choose Resend, Answer or Fail below.";
 }
 
 function PauseButton({ instance, disabledReason }: { instance: Instance; disabledReason: string | false }): ReactNode {
-  const verb = ["paused", "suspended"].includes(instance.status) || mayContinue(instance) ? "resume" : "pause";
+  const verb = ["paused", "suspended"].includes(instance.status) || isFailedWorkflow(instance) ? "resume" : "pause";
+  const problem = verb === "resume" && resumeProblem(instance);
   const action = useAction(
     async (wanted: typeof verb) => {
       const { status, error } = await api.POST(`/v1/workers/{name}/instances/{key}/${wanted}`, {
@@ -90,11 +107,11 @@ function PauseButton({ instance, disabledReason }: { instance: Instance; disable
     <ActionButton
       label={verb === "pause" ? "Pause" : "Resume"}
       icon={verb === "pause" ? Pause : Play}
-      primary={verb === "resume"}
+      primary={verb === "resume" && !problem}
       permission="operate"
       worker={instance.name}
       command={troupe(verb, addressOf(instance))}
-      disabledReason={disabledReason}
+      disabledReason={disabledReason || problem}
       onAction={() => action.mutateAsync(verb)}
     />
   );
@@ -125,7 +142,7 @@ export function Actions({ instance, scope }: ScopeProps): ReactNode {
         disabledReason={past || reactive}
         onAction={() => setSending(true)}
       />
-      <PauseButton instance={instance} disabledReason={mayContinue(instance) ? past : ended || reactive} />
+      <PauseButton instance={instance} disabledReason={isFailedWorkflow(instance) ? past : ended || reactive} />
       <ActionButton {...(isRunning(instance) ? cancel : restart)} key={String(isRunning(instance))} />
       <Button
         variant="default"

@@ -6,13 +6,13 @@ import { POLL_MS } from "../../api/queries";
 import { InstanceLink, ProgramHash } from "../../components/links";
 import { StatusBadge } from "../../components/StatusBadge";
 import { Duration, Time } from "../../components/Time";
+import { versionKind } from "../../lib/terms";
 import { deployedWorkerQuery, useProgram } from "../send/program";
 import classes from "./instance.module.css";
 import { isRunning, type ScopeProps } from "./model";
 import type { RunsQuery } from "./queries";
 import { RunSelector } from "./RunSelector";
 
-const KINDS = { tree: "command tree", async: "async function", class: "class", reactive: "reactive function" };
 const CHILDREN_SHOWN = 2;
 
 function Item({ label, children }: { label: string; children: ReactNode }): ReactNode {
@@ -45,7 +45,7 @@ function Children({ addresses }: { addresses: string[] }): ReactNode {
 export function Summary({ instance, scope, runs }: ScopeProps & { runs: RunsQuery }): ReactNode {
   const { name, parent, children = [] } = instance;
   const { started_ms, ended_ms, program } = scope.earlier ?? instance;
-  const kind = useProgram(name, program).data?.kind;
+  const version = useProgram(name, program).data;
   // A worker that exists only as a child is not deployed under its own name.
   const deployed = useQuery({
     ...deployedWorkerQuery(name),
@@ -66,7 +66,7 @@ export function Summary({ instance, scope, runs }: ScopeProps & { runs: RunsQuer
       {program && (
         <Item label="Program">
           <ProgramHash hash={program} worker={deployed && name} />
-          {kind && <span>{KINDS[kind]}</span>}
+          {version && <span>{versionKind(version)}</span>}
           {deployed && deployed !== program && (
             <Tooltip
               label={`The deployed program is ${deployed.slice(0, 8)}. A run keeps its program until it is migrated.`}

@@ -1,5 +1,6 @@
 // Facts about an instance that several parts of its page derive in the same way.
 import type { Schemas } from "../../api/client";
+import { troupe } from "../../lib/command";
 import { paths } from "../../lib/paths";
 import type { CallRecord } from "./calls";
 
@@ -31,6 +32,11 @@ export interface ScopeProps {
 
 /** Why changes are disabled while the page shows a past step. */
 export const IN_THE_PAST = "You are viewing the past. Return to the present to make changes.";
+
+/** Explains why a single instance of a paused worker cannot be resumed. */
+export function workerPaused({ name }: Instance): string {
+  return `All instances of ${name} are paused. Resume them with: ${troupe("resume", "--all", name)}`;
+}
 
 /** Returns the address, as in `Order/17`. */
 export function addressOf({ name, key }: Instance): string {
@@ -67,6 +73,11 @@ export function blockingError({ instance, scope }: ScopeProps): Schemas["ErrorVi
 /** Returns whether a step has suspended the run because of a request, about which an operator can decide. */
 export function awaitsDecision({ status, error }: Instance): boolean {
   return status === "suspended" && ["E0361", "E0362", "E0364"].includes(error?.code ?? "");
+}
+
+/** Returns whether a resume without a decision would only suspend the run again. */
+export function requiresDecision({ status, error }: Pick<Instance, "status" | "error">): boolean {
+  return status === "suspended" && ["E0362", "E0364"].includes(error?.code ?? "");
 }
 
 /** Returns the locations at which the latest run waits. */

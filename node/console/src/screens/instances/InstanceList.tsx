@@ -13,6 +13,7 @@ import { formatCount, plural } from "../../lib/format";
 import type { UrlParams } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { BulkActions } from "./bulk/BulkActions";
+import type { Candidate } from "./bulk/resumable";
 import { type Selection, SelectionSummary, useSelection } from "./bulk/selection";
 import { INSTANCE_COLUMNS } from "./columns";
 import { countOf, useCounts } from "./counts";
@@ -72,6 +73,14 @@ function Changes({ list, onShow }: { list: List; onShow: () => void }): ReactEle
   );
 }
 
+/** Returns the instances to which a bulk action applies, if the list has the current status of each. */
+function candidates(list: List, { addresses, selected }: Selection): Candidate[] | undefined {
+  const current = [...list.arrivals, ...list.rows.filter((row) => !row.isOutdated)];
+  if (addresses.length === 0) return list.query.hasNextPage || list.hasMoreArrivals ? undefined : current;
+  const ticked = current.filter((row) => selected[addressOf(row)]);
+  return ticked.length === addresses.length ? ticked : undefined;
+}
+
 interface SnapshotProps {
   filter: InstanceFilter;
   openedMs: number;
@@ -93,7 +102,7 @@ function Snapshot({ filter, openedMs, selection, onReopen }: SnapshotProps): Rea
             actions={
               <>
                 <CopyIcon value={command} label="Copy as command" icon={Terminal} />
-                <BulkActions selected={selection.addresses} filter={filter} />
+                <BulkActions selected={selection.addresses} filter={filter} candidates={candidates(list, selection)} />
               </>
             }
           >

@@ -14,8 +14,10 @@ import { StatusBadge } from "../../components/StatusBadge";
 import { Time } from "../../components/Time";
 import { formatCount } from "../../lib/format";
 import { paths } from "../../lib/paths";
+import { handlerTerm } from "../../lib/terms";
 import { ErrorLine } from "../instances/ErrorLine";
 import { IndexingNotice } from "../instances/IndexingNotice";
+import { deployedWorkerQuery } from "../send/program";
 
 type Problem = Schemas["ProblemGroup"];
 
@@ -39,9 +41,16 @@ function Cause({ problem }: { problem: Problem }): ReactElement {
   );
 }
 
+function Status({ problem: { worker, status } }: { problem: Problem }): ReactElement {
+  const isHandler = status === "handler-failed";
+  const deployed = useQuery({ ...deployedWorkerQuery(worker), enabled: isHandler }).data;
+  const label = isHandler && deployed ? `${handlerTerm(deployed.edition).toLowerCase()} failed` : undefined;
+  return <StatusBadge status={status} label={label} />;
+}
+
 const COLUMNS: Column<Problem>[] = [
   { id: "cause", header: "Error", grow: 4, minWidth: 180, wrap: true, cell: (row) => <Cause problem={row} /> },
-  { id: "status", header: "Status", width: 150, hideBelow: "sm", cell: (row) => <StatusBadge status={row.status} /> },
+  { id: "status", header: "Status", width: 150, hideBelow: "sm", cell: (row) => <Status problem={row} /> },
   {
     id: "latest",
     header: "Latest instance",

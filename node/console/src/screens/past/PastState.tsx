@@ -9,6 +9,7 @@ import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { troupe } from "../../lib/command";
 import { formatCount } from "../../lib/format";
+import { stateTerm } from "../../lib/terms";
 import { CopyCommand } from "./CopyCommand";
 import { MissingStep } from "./MissingStep";
 import { addressOf, isRetained, usePastStates } from "./queries";
@@ -61,7 +62,7 @@ export function PastState({ instance, step }: Props): ReactNode {
     <QueryState query={query}>
       {({ steps: [past], first_difference: difference }) => (
         <Section
-          title={`State after turn ${formatCount(past?.event.step ?? step)}`}
+          title={`${stateTerm(instance)} after turn ${formatCount(past?.event.step ?? step)}`}
           description="Reconstructed from history."
           actions={<CopyCommand command={command} of="State" />}
         >

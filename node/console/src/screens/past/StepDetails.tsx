@@ -13,6 +13,7 @@ import { Time } from "../../components/Time";
 import { troupe } from "../../lib/command";
 import { formatCount, plural } from "../../lib/format";
 import { paths } from "../../lib/paths";
+import { outcomeLabel } from "../../lib/status";
 import { ChangeList } from "./ChangeList";
 import { CopyCommand } from "./CopyCommand";
 import { Evaluate } from "./Evaluate";
@@ -38,7 +39,9 @@ function Heading({ instance, view: { event } }: Props): ReactNode {
         <Title order={2} size="h4">
           Turn {formatCount(event.step)}
         </Title>
-        {event.input !== "attempt" && <StatusBadge status={event.outcome} />}
+        {event.input !== "attempt" && (
+          <StatusBadge status={event.outcome} label={outcomeLabel(event.input, event.outcome)} />
+        )}
         <Text size="sm" c="dimmed">
           <Time ms={event.at_ms} mode="precise" />
         </Text>

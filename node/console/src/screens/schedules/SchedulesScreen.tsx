@@ -94,7 +94,10 @@ export default function SchedulesScreen(): ReactNode {
   const all = query.data?.schedules ?? [];
   const selected = params.name ? all.find(({ name }) => name === params.name) : all[0];
   return (
-    <Page title="Schedules" description="Workers that start a run at each time that matches a cron expression.">
+    <Page
+      title="Schedules"
+      description="Workers that start a run at each time that matches a cron expression. The schedules that an actor sets are on its State tab."
+    >
       <Section flush>
         <QueryState query={query}>
           {({ schedules }) => (

@@ -19,6 +19,8 @@ export interface ExamplesProps {
   instanceKey: string;
   /** `start` offers inputs, and `message` offers messages. */
   input: "message" | "start";
+  /** The word for what is offered. */
+  noun: string;
   onChoose: (value: unknown) => void;
 }
 
@@ -52,7 +54,7 @@ async function readExamples(name: string, ownKey: string, input: string, signal:
   return [...byKind.values()].slice(0, EXAMPLES_MAX);
 }
 
-export function Examples({ worker, instanceKey, input, onChoose }: ExamplesProps): ReactNode {
+export function Examples({ worker, instanceKey, input, noun, onChoose }: ExamplesProps): ReactNode {
   const [opened, setOpened] = useState(false);
   const canRead = useCan("read", worker);
   const { data, error } = useQuery({
@@ -61,7 +63,6 @@ export function Examples({ worker, instanceKey, input, onChoose }: ExamplesProps
     enabled: opened,
   });
   if (!worker || !canRead) return null;
-  const noun = input === "start" ? "input" : "message";
   const status = error ? toProblem(error).detail : data ? `No earlier ${noun} was found.` : "Loading…";
   return (
     <Menu opened={opened} onChange={setOpened} position="bottom-end" width="min(480px, 100vw - 16px)">

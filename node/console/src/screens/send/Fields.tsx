@@ -4,6 +4,7 @@ import type { ReactNode } from "react";
 import type { Schemas } from "../../api/client";
 import { useWorkerNames } from "../../api/queries";
 import { prettyJson } from "../../lib/json";
+import { handlerTerm, inputTerm } from "../../lib/terms";
 import { Examples } from "./Examples";
 import { JsonField } from "./JsonField";
 import type { Draft, Mode, Wait } from "./request";
@@ -14,7 +15,6 @@ export interface FieldProps {
 }
 
 const MODES: { value: Mode; label: string }[] = [
-  { value: "handler", label: "Handler" },
   { value: "message", label: "Message" },
   { value: "start", label: "Start a run" },
 ];
@@ -71,10 +71,12 @@ function fill(value: unknown, mode: Mode, handlers: string[]): Partial<Draft> {
 export function BodyFields({
   draft,
   onChange,
-  handlers,
+  version,
   onSubmit,
-}: FieldProps & { handlers: string[]; onSubmit: () => void }): ReactNode {
+}: FieldProps & { version?: Schemas["VersionDetails"]; onSubmit: () => void }): ReactNode {
   const { mode } = draft;
+  const handlers = version?.handlers ?? [];
+  const term = handlerTerm(version?.edition);
   const editor = (
     field: "message" | "args" | "config",
   ): { value: string; onChange: (text: string) => void; onSubmit: () => void } => ({
@@ -87,7 +89,7 @@ export function BodyFields({
       <Group justify="space-between" gap={8}>
         <SegmentedControl
           aria-label="Kind of request"
-          data={MODES.filter(({ value }) => value !== "handler" || handlers.length > 0)}
+          data={handlers.length > 0 ? [{ value: "handler" as const, label: term }, ...MODES] : MODES}
           value={mode}
           onChange={(chosen) => onChange({ mode: chosen })}
         />
@@ -95,14 +97,15 @@ export function BodyFields({
           worker={draft.worker}
           instanceKey={draft.key}
           input={mode === "start" ? "start" : "message"}
+          noun={mode === "start" ? inputTerm(version).toLowerCase() : "message"}
           onChoose={(value) => onChange(fill(value, mode, handlers))}
         />
       </Group>
       {mode === "handler" && (
         <>
           <Select
-            label="Handler"
-            placeholder="Choose a method"
+            label={term}
+            placeholder={`Choose a ${term.toLowerCase()}`}
             data={handlers}
             allowDeselect={false}
             value={draft.handler || null}
@@ -123,8 +126,8 @@ export function BodyFields({
       {mode === "start" && (
         <>
           <JsonField
-            label="Input"
-            description="The argument of the workflow. Leave it empty if there is none."
+            label={inputTerm(version)}
+            description="Leave it empty if the worker takes none."
             minHeight={80}
             {...editor("config")}
           />

@@ -40,14 +40,14 @@ export function SendForm({ initial, program, onTargetChange }: SendFormProps): R
   const [name] = useDebouncedValue(edits.worker, 250);
   const canRead = useCan("read", name);
   const deployed = useQuery({ ...deployedWorkerQuery(name), enabled: canRead && name !== "" && !program }).data;
-  const handlers = useProgram(name, program ?? deployed?.program).data?.handlers ?? [];
-  const draft = complete(edits, handlers);
+  const version = useProgram(name, program ?? deployed?.program).data;
+  const draft = complete(edits, version?.handlers ?? []);
   const change = (patch: Partial<Draft>): void => {
     const next = { ...edits, ...patch };
     setEdits((old) => ({ ...old, ...patch }));
     if ("worker" in patch || "key" in patch) onTargetChange?.({ worker: next.worker, key: next.key });
   };
-  const problem = deployed?.reactive ? "A reactive function receives no messages." : draftProblem(draft);
+  const problem = deployed?.reactive ? "A reactive function receives no messages." : draftProblem(draft, version);
   const canSend = useCan("send", draft.worker);
   const send = (): void => {
     if (canSend && !problem && !submission.isPending) submission.send(draft);
@@ -56,7 +56,7 @@ export function SendForm({ initial, program, onTargetChange }: SendFormProps): R
   return (
     <Stack gap="sm">
       {onTargetChange && <TargetFields draft={draft} onChange={change} deployed={deployed} />}
-      <BodyFields draft={draft} onChange={change} handlers={handlers} onSubmit={send} />
+      <BodyFields draft={draft} onChange={change} version={version} onSubmit={send} />
       <Group justify="space-between" align="flex-end" gap="sm">
         <DeliveryFields draft={draft} onChange={change} />
         <Group gap={8}>
@@ -76,7 +76,7 @@ export function SendForm({ initial, program, onTargetChange }: SendFormProps): R
           />
         </Group>
       </Group>
-      {!problem && <CommandLine command={commandOf(draft)} />}
+      {!problem && <CommandLine command={commandOf(draft, version)} />}
       <ErrorAlert error={submission.error} />
       {isRetry && (
         <Text size="sm">Retrying is safe: it uses the same idempotency key, so the request is applied only once.</Text>

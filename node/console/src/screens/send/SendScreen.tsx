@@ -9,7 +9,7 @@ import { SendForm } from "./SendForm";
 export default function SendScreen(): ReactNode {
   const [{ worker = "", key = "" }, setParams] = useUrlState();
   return (
-    <Page title="Send" description="Send a message, call a handler of a class, or start a run.">
+    <Page title="Send" description="Send a message, call a method, or start a run.">
       <Box maw={820}>
         <Section>
           <SendForm initial={{ worker, key }} onTargetChange={(target) => setParams(target, { replace: true })} />

@@ -2,7 +2,10 @@
 import { api, type Schemas } from "../../api/client";
 import { option, troupe } from "../../lib/command";
 import { parseJson } from "../../lib/json";
+import { handlerTerm, inputTerm } from "../../lib/terms";
 import { verbatim } from "./JsonField";
+
+type Version = Schemas["VersionDetails"] | undefined;
 
 export type Mode = "message" | "handler" | "start";
 export type Wait = "commit" | "turn" | "outcome" | "reply";
@@ -28,10 +31,13 @@ export type Receipt = { draft: Draft; id: string } & (
 const isInvalid = (json: string): boolean => json.trim() !== "" && parseJson(json).error !== undefined;
 
 /** Returns why the form cannot be submitted, if it cannot. */
-export function draftProblem({ worker, mode, message, args, config, handler }: Draft): string | undefined {
+export function draftProblem(
+  { worker, mode, message, args, config, handler }: Draft,
+  version: Version,
+): string | undefined {
   if (!worker) return "Choose a worker.";
   if (mode === "handler") {
-    if (!handler) return "Choose a handler.";
+    if (!handler) return `Choose a ${handlerTerm(version?.edition).toLowerCase()}.`;
     return args.trim() && !Array.isArray(parseJson(args).value) ? "The arguments must be a JSON array." : undefined;
   }
   if (mode === "message" && !message.trim()) return "Enter a message.";
@@ -55,11 +61,12 @@ export function bodyOf({ key, mode, message, args, config, handler }: Draft): st
   return `{${fields.flatMap(([name, json]) => (json ? `"${name}":${json}` : [])).join(",")}}`;
 }
 
-export function commandOf(draft: Draft): string {
+export function commandOf(draft: Draft, version: Version): string {
   const { worker, key, mode, wait, isExistingOnly } = draft;
   const waiting = wait !== "commit" && option("--wait", wait);
   if (mode === "start") {
-    const values = [option("--config", compact(draft.config)), option("--message", compact(draft.message))];
+    const flag = `--${inputTerm(version).toLowerCase()}`;
+    const values = [option(flag, compact(draft.config)), option("--message", compact(draft.message))];
     return troupe("start", worker, option("--key", key), values, waiting);
   }
   return troupe("send", key ? `${worker}/${key}` : worker, bodyOf(draft), isExistingOnly && "--existing", waiting);

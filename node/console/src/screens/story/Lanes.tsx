@@ -7,7 +7,7 @@ import { type ReactNode, useCallback, useMemo, useState } from "react";
 import { Chart, type ChartColors } from "../../components/Chart";
 import { Section } from "../../components/Section";
 import { formatCount, formatDuration } from "../../lib/format";
-import { statusTone } from "../../lib/status";
+import { outcomeLabel, statusTone } from "../../lib/status";
 import type { Entry, Story } from "./model";
 
 const LANE_HEIGHT = 46;
@@ -32,7 +32,7 @@ function excerptOf(story: Story, start: number, size: number): Excerpt {
 
 function describe({ message, number, offsetMs }: Entry): string {
   const route = message.from ? `${message.from} → ${message.to}` : `to ${message.to}`;
-  return `${number}. ${message.kind}\n${route}\n${message.outcome}, +${formatDuration(offsetMs)}`;
+  return `${number}. ${message.kind}\n${route}\n${outcomeLabel(message.kind, message.outcome)}, +${formatDuration(offsetMs)}`;
 }
 
 /** A custom series, because the arrowheads of a line series would be hidden by the dots that they point at. */

@@ -7,6 +7,7 @@ import { AppLink, InstanceLink } from "../../components/links";
 import type { MoreRows } from "../../components/LoadMore";
 import { StatusBadge } from "../../components/StatusBadge";
 import { formatCount, formatDuration, splitAddress } from "../../lib/format";
+import { outcomeLabel } from "../../lib/status";
 import { stepHref } from "../past/position";
 import { type Entry, nameOf } from "./model";
 
@@ -46,7 +47,12 @@ function columns(opened: string): Column<Entry>[] {
       cell: ({ message: { to, step } }) =>
         step != null && <AppLink href={stepHref(splitAddress(to), step)}>Turn {formatCount(step)}</AppLink>,
     },
-    { id: "outcome", header: "Outcome", width: 170, cell: ({ message }) => <StatusBadge status={message.outcome} /> },
+    {
+      id: "outcome",
+      header: "Outcome",
+      width: 170,
+      cell: ({ message: { kind, outcome } }) => <StatusBadge status={outcome} label={outcomeLabel(kind, outcome)} />,
+    },
     { id: "time", header: "Time", width: 100, align: "right", cell: ({ offsetMs }) => `+${formatDuration(offsetMs)}` },
   ];
 }

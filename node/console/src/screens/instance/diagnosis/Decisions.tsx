@@ -9,7 +9,7 @@ import { parseJson } from "../../../lib/json";
 import { usePastStep } from "../../past";
 import { JsonField, verbatim } from "../../send/JsonField";
 import classes from "../instance.module.css";
-import { addressOf, IN_THE_PAST, type Instance, pathOf } from "../model";
+import { addressOf, IN_THE_PAST, type Instance, pathOf, workerPaused } from "../model";
 import { Block } from "./Block";
 
 const MEANINGS = {
@@ -41,7 +41,8 @@ export function Decisions({ instance }: { instance: Instance }): ReactNode {
     },
   );
   const past = usePastStep() !== undefined && IN_THE_PAST;
-  const common = { size: "xs", permission: "operate", worker: instance.name, disabledReason: past } as const;
+  const disabledReason = past || (instance.is_worker_paused && workerPaused(instance));
+  const common = { size: "xs", permission: "operate", worker: instance.name, disabledReason } as const;
   const answerForm = (
     <Stack gap="sm">
       <Text size="sm">{MEANINGS.answer}</Text>

@@ -5,7 +5,7 @@ import { Time } from "../../../components/Time";
 import { plural } from "../../../lib/format";
 import { paths } from "../../../lib/paths";
 import { statusTone, type Tone } from "../../../lib/status";
-import { awaitsDecision, blockingError, type Instance, isRunning, type ScopeProps } from "../model";
+import { awaitsDecision, blockingError, type Instance, isRunning, type ScopeProps, workerPaused } from "../model";
 import { Due } from "./Due";
 
 export interface Verdict {
@@ -81,7 +81,8 @@ export function verdictOf(props: ScopeProps): Verdict {
   if (scope.earlier || !isRunning(instance)) return ended(props);
   if (status === "paused") {
     const queued = mailbox > 0 ? ` Its mailbox holds ${plural(mailbox, "message")}.` : "";
-    return { tone: "warning", title: "Paused", detail: `It processes nothing until it is resumed.${queued}` };
+    const worker = instance.is_worker_paused ? ` ${workerPaused(instance)}` : "";
+    return { tone: "warning", title: "Paused", detail: `It processes nothing until it is resumed.${queued}${worker}` };
   }
   if (status === "suspended") {
     const at = instance.error?.stack?.[0];

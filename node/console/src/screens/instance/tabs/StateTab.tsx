@@ -8,16 +8,27 @@ import { JsonView } from "../../../components/JsonView";
 import { Section } from "../../../components/Section";
 import { troupe } from "../../../lib/command";
 import { formatBytes, formatCount } from "../../../lib/format";
+import { hasWorkflows, stateTerm } from "../../../lib/terms";
 import { PastState, StateValues, usePastStep } from "../../past";
 import { useProgram } from "../../send/program";
 import { addressOf, type Instance, type ScopeProps } from "../model";
 import { Queries } from "./Queries";
 import { Schedules, schedulesIn } from "./Schedules";
 
+function StateHint({ instance }: { instance: Instance }): ReactNode {
+  if (hasWorkflows(instance.edition)) return "The fields of an actor, or of a workflow that is a class, appear here.";
+  return (
+    <>
+      A script shows its state here with <code className="mono">state()</code> or{" "}
+      <code className="mono">withState()</code>.
+    </>
+  );
+}
+
 function Values({ instance }: { instance: Instance }): ReactNode {
   const { state, result, computed, remarks = [] } = instance;
   const found = state.map((value, index) => schedulesIn(instance.state_names?.[index], value));
-  const schedulesAt = instance.edition != null && instance.edition >= 3 ? found.findIndex(Boolean) : -1;
+  const schedulesAt = hasWorkflows(instance.edition) ? found.findIndex(Boolean) : -1;
   const schedules = found[schedulesAt];
   const values: { title: string; value: unknown }[] = [];
   if (result !== undefined) values.push({ title: "Result", value: result });
@@ -35,7 +46,7 @@ function Values({ instance }: { instance: Instance }): ReactNode {
         </Section>
       ))}
       {state.length > 0 && (
-        <Section title="State">
+        <Section title={stateTerm(instance)}>
           <StateValues instance={instance} states={state} step={instance.step} omitted={schedulesAt} />
         </Section>
       )}
@@ -47,8 +58,7 @@ function Values({ instance }: { instance: Instance }): ReactNode {
       {values.length === 0 && state.length === 0 && (
         <Section>
           <EmptyState icon={Braces} title="No visible state" command={troupe("get", addressOf(instance))}>
-            A script shows its state here with <code className="mono">state()</code> or{" "}
-            <code className="mono">withState()</code>.
+            <StateHint instance={instance} />
           </EmptyState>
         </Section>
       )}

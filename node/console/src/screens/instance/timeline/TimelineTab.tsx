@@ -102,7 +102,7 @@ export function TimelineTab({ instance, scope }: ScopeProps): ReactNode {
           list={list}
           label="Turns"
           rows={rows}
-          columns={stepColumns(String(instance.step).length, steps.some(describeSteps), toggle)}
+          columns={stepColumns(instance, steps.some(describeSteps), toggle)}
           rowId={({ step }) => String(step.step)}
           rowHref={({ step }) => paths.instance(instance.name, instance.key, { tab: "steps", step: step.step, run })}
           activeId={usePastStep()?.toString()}

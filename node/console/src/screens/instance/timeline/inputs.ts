@@ -58,6 +58,7 @@ export function withRequests(steps: Step[], calls: CallRecord[]): Step[] {
 /** Returns the error of a step's turn, of one of its handlers, or of the call that it ends. */
 export function errorOf({ error, handler_errors = [], call, request }: Step): string | undefined {
   const [failed] = handler_errors;
+  if (error && request?.is_undo && !call?.error) return `The undo succeeded. The run's error: ${error.message}`;
   if (error) return error.message;
   if (failed) return `${failed.handler}: ${failed.error.message}`;
   return call?.error ? `${request ? callName(request) : "The call"} failed: ${call.error.message}` : undefined;

@@ -7,7 +7,9 @@ import { InstanceLink, MessageLink, TraceLink } from "../../../components/links"
 import { StatusBadge } from "../../../components/StatusBadge";
 import { Time } from "../../../components/Time";
 import { formatCount, formatDuration } from "../../../lib/format";
-import type { Step } from "../model";
+import { outcomeLabel } from "../../../lib/status";
+import { handlerTerm } from "../../../lib/terms";
+import type { Instance, Step } from "../model";
 import { callDuration, describeInput, errorOf, inputLabel, INPUTS } from "./inputs";
 import { describeSteps } from "./stepNames";
 
@@ -72,7 +74,8 @@ function Details({ row: { step, series }, onToggle }: { row: StepRow; onToggle: 
   );
 }
 
-function Outcome({ step: { input, outcome, attempt, call, handler_errors } }: { step: Step }): ReactNode {
+function Outcome({ step, handler }: { step: Step; handler: string }): ReactNode {
+  const { input, outcome, attempt, call, handler_errors } = step;
   if (input === "attempt") {
     const title = attempt?.retry_ms == null ? undefined : `Next attempt after ${formatDuration(attempt.retry_ms)}`;
     return (
@@ -81,9 +84,10 @@ function Outcome({ step: { input, outcome, attempt, call, handler_errors } }: { 
       </span>
     );
   }
-  if (outcome === "taken" && handler_errors) return <StatusBadge status="failed" label="handler failed" />;
+  if (outcome === "taken" && handler_errors)
+    return <StatusBadge status="failed" label={`${handler.toLowerCase()} failed`} />;
   if (outcome === "taken" && call?.error) return <StatusBadge status="failed" label="call failed" />;
-  return <StatusBadge status={outcome} />;
+  return <StatusBadge status={outcome} label={outcomeLabel(input, outcome)} />;
 }
 
 function stepNumbers({ step, series }: StepRow): string {
@@ -108,8 +112,13 @@ const STEP_NAMES: Column<StepRow> = {
   ),
 };
 
-/** Returns the columns. `digits` is the length of the longest step number. */
-export function stepColumns(digits: number, hasSteps: boolean, onToggle: (oldest: number) => void): Column<StepRow>[] {
+export function stepColumns(
+  instance: Instance,
+  hasSteps: boolean,
+  onToggle: (oldest: number) => void,
+): Column<StepRow>[] {
+  const digits = String(instance.step).length;
+  const handler = handlerTerm(instance.edition);
   return [
     { id: "step", header: "Turn", width: 32 + 17 * digits, cell: stepNumbers },
     {
@@ -134,7 +143,7 @@ export function stepColumns(digits: number, hasSteps: boolean, onToggle: (oldest
       cell: (row) => <Details row={row} onToggle={onToggle} />,
     },
     { id: "duration", header: "Duration", width: 92, align: "right", hideBelow: "md", cell: duration },
-    { id: "outcome", header: "Outcome", width: 140, cell: ({ step }) => <Outcome step={step} /> },
+    { id: "outcome", header: "Outcome", width: 140, cell: ({ step }) => <Outcome step={step} handler={handler} /> },
     {
       id: "story",
       header: "Story",

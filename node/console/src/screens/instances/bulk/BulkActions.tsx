@@ -8,6 +8,7 @@ import { formatCount } from "../../../lib/format";
 import { type InstanceFilter, isUnfiltered } from "../filters/filter";
 import { ACTIONS, type BatchAction, type BatchTarget } from "./batch";
 import type { DryRun } from "./DryRunDialog";
+import { type Candidate, resumeProblem } from "./resumable";
 import { useDialogOpener } from "./useDialogOpener";
 
 const DryRunDialog = lazyPart(() => import("./DryRunDialog"));
@@ -19,10 +20,12 @@ interface BulkActionsProps {
   selected: string[];
   /** Selects the instances if none are ticked. Without it, only ticked instances can be acted on. */
   filter?: InstanceFilter;
+  /** The instances that an action would select, if all of them are loaded. */
+  candidates?: Candidate[];
   disabledReason?: string;
 }
 
-export function BulkActions({ selected, filter, disabledReason }: BulkActionsProps): ReactElement {
+export function BulkActions({ selected, filter, candidates, disabledReason }: BulkActionsProps): ReactElement {
   const [dryRun, setDryRun] = useState<DryRun>();
   // A batch requires a condition, so "everything" is spelled as a start time that always holds.
   const conditions = filter && isUnfiltered(filter) ? { since_ms: 0 } : filter;
@@ -34,6 +37,7 @@ export function BulkActions({ selected, filter, disabledReason }: BulkActionsPro
   let reason = disabledReason;
   if (selected.length === 0 && !filter) reason ??= "Select instances first";
   if (selected.length > LISTED_MAX) reason ??= `Select at most ${formatCount(LISTED_MAX)} instances, or use a filter`;
+  const notResumable = resumeProblem(candidates, target.filter?.status);
   return (
     <div ref={opener}>
       <ActionMenu
@@ -43,7 +47,7 @@ export function BulkActions({ selected, filter, disabledReason }: BulkActionsPro
           icon: ACTIONS[action].icon,
           danger: ACTIONS[action].danger,
           permission: action === "erase" ? "admin" : "operate",
-          disabledReason: reason,
+          disabledReason: reason ?? (action === "resume" && notResumable),
           onAction: () => start.mutateAsync(action),
         }))}
       />

@@ -28,7 +28,7 @@ export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; dan
     icon: Play,
     danger: false,
     effect:
-      "Each paused or suspended instance processes the inputs that it holds. A suspended run first migrates to the deployed script.",
+      "Each paused or suspended instance processes the inputs that it holds. A suspended run first migrates to the deployed script. With the status filter failed, each workflow that can continue repeats its refused request.",
   },
   retry: {
     label: "Retry",
@@ -41,7 +41,7 @@ export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; dan
     icon: Check,
     danger: false,
     effect:
-      "The handler errors and unresolved side effects of each instance leave the list of failures. Its history still shows them.",
+      "The failed methods or handlers of each instance, and its unresolved side effects, leave the list of failures. Its history still shows them.",
   },
   restart: {
     label: "Restart",

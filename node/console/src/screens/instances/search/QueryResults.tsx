@@ -84,7 +84,11 @@ export function QueryResults({ spec, scan }: { spec: StateQuerySpec; scan: Scan 
         actions={
           <>
             <CopyIcon value={queryCommand(spec)} label="Copy as command" icon={Terminal} />
-            <BulkActions selected={selection.addresses} disabledReason={disabledReason} />
+            <BulkActions
+              selected={selection.addresses}
+              candidates={scan.rows.filter(({ address }) => selection.selected[address])}
+              disabledReason={disabledReason}
+            />
           </>
         }
       >
