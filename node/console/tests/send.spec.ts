@@ -47,7 +47,7 @@ test("starts a run, and shows dropped and failed messages as errors", async ({ p
   await page.getByRole("textbox", { name: "Key" }).fill("007");
   await expect(page).toHaveURL(/key=007/);
   await page.getByText("Start a run", { exact: true }).click();
-  await page.getByRole("textbox", { name: "Input" }).fill('{ "side": "north  west" }');
+  await page.getByRole("textbox", { name: "Config" }).fill('{ "side": "north  west" }');
   await page.getByRole("button", { name: "Start run" }).click();
   await page.getByRole("link", { name: "Gate/007" }).click();
   expect((await api.instance("Gate/007")).state).toEqual([{ config: { side: "north  west" } }]);
