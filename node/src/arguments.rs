@@ -11,6 +11,7 @@ mod dead_letters;
 mod deploy;
 mod erase;
 mod getting_started;
+mod help;
 mod jobs;
 mod limit;
 mod lists;
@@ -19,6 +20,8 @@ mod node;
 mod overview;
 mod past;
 mod quota;
+#[cfg(test)]
+mod reference;
 mod resume;
 mod schedules;
 mod secrets;
@@ -62,7 +65,7 @@ pub use cluster::{
     SemanticsArguments, SplitArguments, TransferArguments,
 };
 
-/// A distributed runtime for scripted workers.
+/// A distributed runtime for durable workers.
 #[derive(Debug, Parser)]
 #[command(name = "troupe", version, about, long_about = None, max_term_width = 100)]
 #[command(
@@ -73,23 +76,6 @@ pub struct Arguments {
     #[command(subcommand)]
     pub command: Command,
 }
-
-const RESTART_HELP: &str = "\
-Use this to apply a fixed script to an instance that still runs the old one, or whose run failed, was killed or was \
-cancelled:
-
-  troupe deploy purse.js
-  troupe restart Purse/ann
-
-The new run starts at the top of the script with the config, mailbox and state of the previous run: each `withState` \
-that is entered before the first wait keeps its value. Pending waits are abandoned. Messages that were already sent \
-are not undone, and messages that the script sends before its first wait are sent again.";
-
-const KILL_HELP: &str = "The next message starts a new run with empty state. To start a new run with the current \
-                         state, use `troupe restart`.";
-
-const CANCEL_HELP: &str = "The next message starts a new run with empty state. A class instance of edition 2 does not \
-                           end: its running handlers are cancelled, and it keeps its fields.";
 
 /// The subcommands of `troupe`.
 #[derive(Debug, Subcommand)]
@@ -105,12 +91,15 @@ pub enum Command {
     /// Compile scripts and report errors and lints
     Check(CheckArguments),
     /// Run one instance locally on a virtual clock
+    #[command(after_long_help = help::RUN)]
     Run(RunArguments),
     /// Run worker tests (*.test.js and *.test.ts)
     Test(TestArguments),
     /// Deploy scripts to the cluster
+    #[command(after_long_help = help::DEPLOY)]
     Deploy(DeployArguments),
     /// Remove a deployed worker; its instances keep running, but no new ones start
+    #[command(after_long_help = help::UNDEPLOY)]
     Undeploy(UndeployArguments),
     /// Revert a project or one worker, with its running instances, to the previously deployed code
     Rollback(RollbackArguments),
@@ -120,7 +109,8 @@ pub enum Command {
     Versions(VersionsArguments),
     /// Migrate the running instances of a worker to a deployed version, as a job that outlives this command
     Migrate(MigrateArguments),
-    /// Pause, resume, restart, cancel or kill many instances, as a job that outlives this command
+    /// Pause, resume, restart, cancel, kill or erase many instances, as a job that outlives this command
+    #[command(after_long_help = help::BATCH)]
     Batch(BatchArguments),
     /// List, follow or cancel migrations and batches
     Jobs(JobsArguments),
@@ -131,18 +121,21 @@ pub enum Command {
     /// Start a run of a deployed worker
     Start(StartArguments),
     /// Send a JSON message to an instance; this starts an actor, but not a workflow
+    #[command(after_long_help = help::SEND)]
     Send(SendArguments),
     /// Send a message and print the worker's reply or result
+    #[command(after_long_help = help::CALL)]
     Call(CallArguments),
     /// Show the status of a message, wait for its reply, or cancel it if it is delayed
     Message(MessageArguments),
     /// End an instance, or all instances of a worker, at once, without undoing completed saga steps
-    #[command(after_help = KILL_HELP)]
+    #[command(after_help = help::KILL)]
     Kill(TargetArguments),
     /// End an instance after undoing (compensating) the completed steps of its sagas
-    #[command(after_help = CANCEL_HELP)]
+    #[command(after_help = help::CANCEL)]
     Cancel(CancelArguments),
     /// Pause an instance, or all instances of a worker; messages queue until `troupe resume`
+    #[command(after_long_help = help::PAUSE)]
     Pause(TargetArguments),
     /// Resume paused instances, or suspended runs after their bug is fixed
     Resume(ResumeArguments),
@@ -153,7 +146,7 @@ pub enum Command {
     #[command(subcommand)]
     Limit(LimitCommand),
     /// Restart an instance on the currently deployed script, keeping its state
-    #[command(after_help = RESTART_HELP)]
+    #[command(after_help = help::RESTART)]
     Restart(RestartArguments),
     /// End the deadlock of an instance, by failing one call of the cycle
     Unblock(InstanceArguments),
@@ -164,7 +157,7 @@ pub enum Command {
     Calls(CallsCommand),
     /// List instances or deployed workers
     List(ListArguments),
-    /// Group failed and suspended runs, handler errors and unresolved side effects by their line
+    /// Group failed and suspended runs, errors of methods and unresolved side effects by their line
     Problems(ProblemsArguments),
     /// Show the turns, starts and failures per minute
     Activity(ActivityArguments),
@@ -199,7 +192,7 @@ pub enum Command {
     /// Generate a regression test from the history of instances
     #[command(after_help = past::RECORD_HELP)]
     Record(RecordArguments),
-    /// Print the value of a reactive function (a value derived from live state) each time it changes
+    /// Print the value of a getter or a reactive function each time it changes
     Watch(WatchArguments),
     /// Show the tree of messages that one message caused, across all instances
     Trace(TraceArguments),
@@ -576,7 +569,7 @@ pub struct GetArguments {
     /// Also print the run's id, position in history, program, edition, shard and size; implied before edition 3
     #[arg(long, short)]
     pub verbose: bool,
-    /// Print the result of this query, a read-only function that the worker defines in its `query` option
+    /// Print the value of this getter, or of this function in the worker's `query` option
     #[arg(long, value_name = "NAME")]
     pub query: Option<String>,
     /// Arguments for --query as a JSON array; the query function receives the state, followed by these arguments

@@ -7,7 +7,7 @@ use clap::{Command, CommandFactory, Parser};
 use super::Arguments;
 
 /// Pairs of a heading and the names of its commands.
-type Groups = [(&'static str, &'static str)];
+pub(super) type Groups = [(&'static str, &'static str)];
 
 const EVERYDAY_GROUPS: &Groups = &[
     ("Develop", "new dev check test deploy demo"),
@@ -16,7 +16,7 @@ const EVERYDAY_GROUPS: &Groups = &[
     ("Operate a cluster", "node"),
 ];
 
-const GROUPS: &Groups = &[
+pub(super) const GROUPS: &Groups = &[
     ("Develop", "new dev check test run deploy demo"),
     ("Use workers", "start call send message result watch outbox"),
     (

@@ -29,20 +29,23 @@ pub const EMBEDDED: &str = "embedded";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// The cluster's name: letters, digits, `-` and `_`.
+    /// The cluster's name: 1 to 64 letters, digits, `-` and `_`. Nodes with the same name on the same bus form a cluster.
     pub cluster: String,
     /// The node's display name. Default: the host name.
     pub name: String,
-    /// The node's failure domain, such as an availability zone. The replicas of each shard are spread over zones.
+    /// The node's failure domain, such as an availability zone: up to 64 letters, digits, `-`, `_` and `.`. The
+    /// replicas of each shard are spread over zones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
     /// Whether the node takes the place of a silent member with the same name, which is then removed.
     pub replace_member: bool,
-    /// Whether a new semantics version stays inactive until `troupe cluster finalize`. It is printed only if it is set,
-    /// because the previous release rejects a file that has it.
+    /// Whether a new semantics version stays inactive until `troupe cluster finalize`, so that the cluster can return
+    /// to the previous release.
+    // It is printed only if it is set, because the previous release rejects a file that has it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hold_upgrade: bool,
-    /// `nats://HOST:PORT`, or `embedded` for a single node.
+    /// `nats://HOST:PORT` or `tls://HOST:PORT`, optionally with credentials; separate several servers with commas.
+    /// `embedded` runs a single node without NATS.
     pub bus: String,
     /// The listen address for direct connections between nodes. If unset, all traffic uses the bus.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -50,7 +53,7 @@ pub struct Config {
     /// The address that other nodes connect to. Default: `direct`, or `name` if `direct` is a wildcard address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direct_advertise: Option<String>,
-    /// This node's certificate for direct connections, in PEM.
+    /// This node's certificate for direct connections, in PEM. It requires `direct_key` and `direct_authority`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direct_certificate: Option<PathBuf>,
     /// The private key of `direct_certificate`.
@@ -75,22 +78,26 @@ pub struct Config {
     pub secrets: Option<PathBuf>,
     /// Whether an unsecured node may listen on a non-loopback address.
     pub open: bool,
-    /// The number of nodes that a new cluster waits for before it forms.
+    /// The number of nodes that a new cluster waits for before it forms: 1, 3 or 5. More can join later.
     pub expect: u32,
-    /// The number of shards in a new cluster.
+    /// The number of shards in a new cluster, from 1 to 4,096. It cannot be changed later.
     pub shards: u32,
-    /// The number of raft groups that a new cluster divides its shards into. Default: by the number of nodes.
+    /// The number of raft groups that a new cluster divides its shards into. Groups can split later, but not merge.
+    /// Default: 1, or 4 if `expect` is 5.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub groups: Option<u32>,
     /// How long the cluster must have had more nodes before its groups split, such as `10m`. `never` turns off all
     /// automatic splits.
     pub split_after: String,
-    /// The maximum round-trip time between two nodes, in milliseconds. Nodes may use different values.
+    /// The maximum round-trip time between two nodes, from 40 to 300 ms. It determines the election timeouts. Nodes
+    /// may use different values.
     pub round_trip_ms: u64,
-    /// The OTLP endpoint for traces. If unset, traces are not exported.
+    /// The OTLP endpoint for traces, such as `http://HOST:4317`, `https://HOST:4318` or `HOST`. If unset,
+    /// traces are not exported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub otlp: Option<String>,
-    /// Which spans are exported; `None` for the default of the cluster.
+    /// Which spans are exported: `program`, `runtime` or `both`. Default: `program`, or `runtime` in a cluster that was
+    /// created before semantics version 6.
     pub spans: Option<SpanSelection>,
     /// The URL of a trace in the trace viewer, with `{trace}` in place of the trace id. The console links to it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -114,9 +121,9 @@ pub struct Config {
     pub backup_full_every: u32,
     /// The age public keys for which backups are encrypted. If empty, they are not encrypted.
     pub backup_recipients: Vec<String>,
-    /// The log format.
+    /// The format of the node's log: `text` or `json`.
     pub log_format: LogFormat,
-    /// Where the console output of workers is sent.
+    /// Where the console output of workers is sent besides their history: `none`, `log`, `otlp` or `both`.
     pub console_logs: ConsoleLogs,
     /// The size of the state store's block cache, in MiB.
     pub store_cache_mib: u64,
@@ -128,23 +135,24 @@ pub struct Config {
     /// The hosts that workers may send HTTP requests to: `api.example.com`, `api.example.com:8443`, `*.example.com`, or
     /// `*` for all. Default: none.
     pub http_allow: Vec<String>,
-    /// The number of a shard's long `fetch` requests, such as calls to a model, that may be open to one host.
+    /// The number of a shard's long `fetch` requests, such as calls to a model, that may be open to one host; at
+    /// most 4,096. Each needs a file descriptor.
     pub http_requests_per_host: u32,
     /// The largest `budget` that a deployed worker may have.
     pub budget_max: u32,
     /// The free disk space below which new work is rejected, in MiB.
     pub disk_reserve_mib: u64,
-    /// The size of unflushed state changes above which clients must retry later, in MiB.
+    /// The size of unflushed state changes above which clients get status 429, in MiB.
     pub unflushed_mib: u64,
     /// The maximum size of a client message, in KiB; at most 8 MiB.
     pub message_kib_max: u64,
     /// The maximum number of in-flight client requests.
     pub requests_max: u32,
-    /// The maximum number of queued client requests. Further ones are rejected immediately.
+    /// The maximum number of queued client requests. Further ones get status 429.
     pub requests_waiting_max: u32,
     /// The total bandwidth for sending snapshots, in MiB per second.
     pub snapshot_mib_per_second: u64,
-    /// How long a stopping node waits for the HTTP requests of workers to finish, in seconds.
+    /// How long a stopping node waits for the HTTP requests and service calls of workers, in seconds.
     pub shutdown_grace_seconds: u32,
     /// Overrides of the limits on one turn (the processing of one input), such as `turn_sends = 20000`. Each shard
     /// adopts the limits of its leader, so use the same values on all nodes.

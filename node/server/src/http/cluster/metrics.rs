@@ -124,7 +124,7 @@ fn telemetry_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
 }
 
 fn response_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
-    let help = "HTTP responses by status, except to probes and scrapes";
+    let help = "HTTP responses by `status`, except to probes and scrapes";
     let mut family =
         out.encode_descriptor("troupe_http_responses", help, None, MetricType::Counter)?;
     for (status, count) in context.responses.read() {
@@ -199,7 +199,7 @@ fn log_metrics(out: &mut Encoder<'_>, log: LogStatistics, is_full: bool) -> fmt:
         counter troupe_log_bytes_total = log.bytes,
             "Bytes written to the log";
         gauge troupe_log_segments = log.segments,
-            "Log segments in use";
+            "Log segments in use, of 32 MiB each";
         gauge troupe_disk_full = u64::from(is_full),
             "1 if the disk is full and the node rejects new work";
     }

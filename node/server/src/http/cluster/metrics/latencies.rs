@@ -44,7 +44,7 @@ impl RequestLatencies {
     }
 
     pub(super) fn encode(&self, out: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Time from authorizing an HTTP request to the head of its response";
+        let help = "Time from authorizing an HTTP request to the head of its response, by `method` and `route`";
         metric(out, "troupe_http_request_duration_seconds", help, &self.0)
     }
 }
@@ -108,9 +108,9 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, latencies: &Latencies) -> 
         help,
         &latencies.flushes,
     )?;
-    let help = "Share of a turn in the time to apply its log entry";
+    let help = "Share of a turn in the time to apply its log entry on the leader, in proportion to its instructions";
     metric(out, "troupe_turn_duration_seconds", help, &latencies.turns)?;
-    let help = "Duration of one attempt of a service request";
+    let help = "Duration of one attempt of a service request, by `namespace` and `service`";
     metric(
         out,
         "troupe_service_call_duration_seconds",

@@ -19,7 +19,7 @@ const COUNTERS: [Counter; 10] = [
     ("troupe_worker_turns", "Turns executed", |all| all.turns),
     (
         "troupe_worker_failures",
-        "Turns that failed or were reverted",
+        "Turns that failed or were reverted, or in which a method failed; a cancellation is not a failure",
         |all| all.failures,
     ),
     (
@@ -29,7 +29,7 @@ const COUNTERS: [Counter; 10] = [
     ),
     (
         "troupe_worker_service_errors",
-        "Failed attempts of service requests",
+        "Attempts of service requests that got an error or no reply, including those that are retried",
         |all| all.service_errors,
     ),
     (
@@ -49,7 +49,7 @@ const COUNTERS: [Counter; 10] = [
     ),
     (
         "troupe_worker_handler_errors",
-        "Handlers that ended with an error",
+        "Methods that ended with an error; a one-way message that fails before its first await counts only as a failure and a dead letter",
         |all| all.handler_errors,
     ),
     (
@@ -77,7 +77,10 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
         ];
         ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
     }
-    let (metric, help) = ("troupe_instances", "Instances by status");
+    let (metric, help) = (
+        "troupe_instances",
+        "Instances by `status`: waiting, paused, backing-off, suspended, completed, failed or killed",
+    );
     let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
     for (worker, counts) in instances {
         let (namespace, name) = (worker.namespace().as_str(), worker.name());
@@ -120,7 +123,7 @@ fn encode_counters(out: &mut DescriptorEncoder<'_>, activity: &Activity) -> fmt:
             ConstCounter::new(value(counts)).encode(family.encode_family(&labels)?)?;
         }
     }
-    let help = "Ended runs by status";
+    let help = "Ended runs by `status`: completed, failed, killed or cancelled";
     let mut family =
         out.encode_descriptor("troupe_worker_runs", help, None, MetricType::Counter)?;
     for ((namespace, name), counts) in activity {
@@ -147,7 +150,7 @@ fn encode_waits(
     instances: BTreeMap<Address, InstanceCounts>,
 ) -> fmt::Result {
     let waits = groups.wait_counts();
-    let help = "Waiting instances by the reason for their wait";
+    let help = "Waiting instances by `state`, the reason for their wait";
     let mut family =
         out.encode_descriptor("troupe_waiting_instances", help, None, MetricType::Gauge)?;
     for (worker, mut counts) in instances {
@@ -193,12 +196,12 @@ fn encode_services(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Res
     for (metric, help, values) in [
         (
             "troupe_service_waiting_requests",
-            "Service requests waiting to be sent or replied to",
+            "Requests to a `service` that wait to be sent or replied to",
             groups.requests_waiting(),
         ),
         (
             "troupe_service_queue_age_seconds",
-            "Age of the first queued request that the service has neither accepted nor answered",
+            "Age of the first queued request that a `service` has neither accepted nor answered; requests that are backing off do not count",
             ages,
         ),
     ] {
@@ -215,7 +218,7 @@ fn encode_services(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Res
 }
 
 fn encode_unresolved(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
-    let help = "Unresolved side effects that have not been dismissed";
+    let help = "Unresolved side effects that have not been dismissed, by `kind`, once per instance and line";
     let mut family =
         out.encode_descriptor("troupe_unresolved_effects", help, None, MetricType::Gauge)?;
     for ((worker, kind), count) in groups.unresolved() {
