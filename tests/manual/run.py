@@ -24,6 +24,9 @@ from markdown import blocks_of  # noqa: E402
 from page import TESTS, Page  # noqa: E402
 from testbed import ROOT, Failure, Testbed  # noqa: E402
 
+# These have no examples, but their tests generate their content.
+GENERATED = ("docs/reference/metrics.md",)
+
 
 @dataclass
 class Report:
@@ -39,12 +42,11 @@ def load_tests() -> None:
         importlib.import_module(module.stem)
 
 
-def pages_with_examples() -> list[str]:
+def pages_to_test() -> list[str]:
     """Decision records are left out, because their code blocks are sketches of a design."""
     files = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-    return [
-        str(file.relative_to(ROOT)) for file in files if file.parent.name != "decisions" and blocks_of(file.read_text())
-    ]
+    paths = {str(file.relative_to(ROOT)): file for file in files if file.parent.name != "decisions"}
+    return [path for path, file in paths.items() if path in GENERATED or blocks_of(file.read_text())]
 
 
 def check(page: Page) -> None:
@@ -81,8 +83,8 @@ def main() -> int:
     parser.add_argument("troupe", type=Path, help="the binary")
     parser.add_argument("words", nargs="*", help="run only the pages with one of these in their path")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="the number of pages that run at a time")
-    options = parser.parse_args()
-    paths = [path for path in pages_with_examples() if any(word in path for word in options.words or [""])]
+    options = parser.parse_intermixed_args()
+    paths = [path for path in pages_to_test() if any(word in path for word in options.words or [""])]
     if not paths:
         parser.error("no page with examples has such a path")
 
@@ -96,7 +98,7 @@ def main() -> int:
     for line in not_run:
         print(f"not run: {line}")
     failed = [report.path for report in reports if report.failure]
-    ran = sum(report.blocks for report in reports if not report.failure) - len(not_run)
+    ran = sum(report.blocks - len(report.not_run) for report in reports if not report.failure)
     print(f"{ran} examples ran, {len(not_run)} cannot run here, and {len(failed)} of {len(reports)} pages failed")
     return 1 if failed else 0
 

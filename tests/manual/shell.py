@@ -38,6 +38,8 @@ class Shell:
             text=True,
             start_new_session=True,
         )
+        # If this process is killed, the shell's input closes, and its jobs must not outlive it.
+        self.execute("trap 'kill $(jobs -p)' EXIT")
 
     def execute(self, command: str) -> Outcome:
         # A background job keeps writing to the files of its command, so each command has its own.
@@ -55,7 +57,7 @@ class Shell:
 
     def close(self) -> None:
         """Ends the shell and its background jobs."""
-        # `troupe dev` stops the processes of its project, which have their own groups, only if it can handle the signal.
+        # The processes of a project have their own groups, so `troupe dev` needs a signal that lets it stop them.
         with contextlib.suppress(Failure, OSError):
             self.execute("kill $(jobs -p); wait")
         with contextlib.suppress(ProcessLookupError):

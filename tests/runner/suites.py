@@ -195,6 +195,14 @@ def console(context: Context, is_long: bool = False) -> None:
     )
 
 
+def manual(context: Context) -> None:
+    """The examples in the README and the manual. Needs PostgreSQL or micromamba."""
+    require("curl", "openssl", "xz", "zstd")
+    install("nats", "typescript", "packages", "seaweedfs")
+    command: list[str | Path] = ["python3", "tests/manual/run.py", context.troupe_with_launcher()]
+    context.run_alone(Check("examples of the manual", command, timeout_seconds=HOUR_SECONDS))
+
+
 def deploy(context: Context, is_long: bool = False) -> None:
     """The Helm chart, the alerts and the dashboard. Needs micromamba."""
     options = ["--troupe", str(context.troupe_with_launcher()), *(["--long"] if is_long else [])]
@@ -313,6 +321,7 @@ SUITES: dict[str, Suite] = {
     "compat": compat,
     "sdk": sdk,
     "console": console,
+    "manual": manual,
     "deploy": deploy,
     "slow": slow,
     "fuzz": fuzz,

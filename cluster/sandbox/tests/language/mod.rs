@@ -5,7 +5,6 @@ mod async_lints;
 mod cases;
 mod fixes;
 mod pages;
-mod remedies;
 mod rules;
 mod snapshots;
 mod spans;

@@ -7,7 +7,6 @@
 //!
 //! `TROUPE_UPDATE_CASES=1` rewrites the expectations. `TROUPE_CASES=03` runs only the pages with that name prefix.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -115,66 +114,6 @@ fn trees_have_the_same_diagnostics_in_standard_programs() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-}
-
-/// Compiles the examples in `docs/reference/scripts.md`: the `export` blocks, with all other blocks inserted at the `…`.
-#[test]
-fn the_examples_of_the_commands_compile() {
-    let page =
-        std::fs::read_to_string(directory().join("../../docs/reference/scripts.md")).unwrap();
-    let blocks = Document::parse(&page).blocks.into_iter();
-    let bodies = blocks.map(|block| block.body);
-    let (workers, commands): (Vec<String>, Vec<String>) =
-        bodies.partition(|body| body.starts_with("export"));
-    let script = workers.concat().replace('…', &commands.concat());
-    let files = BTreeMap::from([("scripts.js".to_owned(), script)]);
-    if let Err(rejected) = compile_files("scripts.js", &files, &BuildLimits::default()) {
-        let found = diagnostics_text(&rejected.diagnostics, &rejected.sources);
-        panic!("docs/reference/scripts.md:\n{found}");
-    }
-}
-
-/// Compiles each block of the guides that is a complete script: it exports a worker and imports only the script API.
-#[test]
-fn the_workers_in_the_guides_compile() {
-    let guides = [
-        "README.md",
-        "docs/legacy/act-workflows.md",
-        "docs/legacy/async.md",
-        "docs/guides/deploys.md",
-        "docs/guides/editors.md",
-        "docs/guides/incoming-webhooks.md",
-        "docs/guides/migration.md",
-        "docs/start/model.md",
-        "docs/reference/options.md",
-        "docs/guides/past.md",
-        "docs/guides/reactive.md",
-        "docs/guides/schedules.md",
-        "docs/guides/services.md",
-        "docs/start/temporal.md",
-        "docs/guides/trees.md",
-        "docs/guides/webhooks.md",
-        "docs/guides/workflows.md",
-    ];
-    for guide in guides {
-        let page = std::fs::read_to_string(directory().join("../..").join(guide)).unwrap();
-        let mut blocks = Document::parse(&page).blocks;
-        blocks.retain(|block| matches!(block.language.as_str(), "js" | "ts"));
-        blocks.retain(|block| {
-            let mut imports = block.body.lines().filter(|it| it.starts_with("import "));
-            (block.body.contains(" = act") || block.body.contains(" = workflow("))
-                && imports.all(|it| it.ends_with("\"troupe\";"))
-        });
-        assert!(!blocks.is_empty(), "{guide} has no worker");
-        for block in blocks {
-            let name = format!("example.{}", block.language);
-            let files = BTreeMap::from([(name.clone(), block.body)]);
-            if let Err(rejected) = compile_files(&name, &files, &BuildLimits::default()) {
-                let found = diagnostics_text(&rejected.diagnostics, &rejected.sources);
-                panic!("{guide}:\n{}\n{found}", files[&name]);
-            }
-        }
-    }
 }
 
 /// Error codes that no language case can produce, with the reason.
