@@ -122,3 +122,11 @@ test("the user lasts through waits and steps", async () => {
   await desk.advance("1m");
   expect(desk.getState().seen).toEqual([null, null]);
 });
+
+test("a test of one workflow sets the getters that it reads", async () => {
+  const waiting = new Await({ input: { source: "balance", wanted: 5 } });
+  await waiting.setSource(queryOf(Account, "a", "balance"), 4);
+  expect(waiting.status).toBe("waiting");
+  await waiting.setSource(queryOf(Account, "a", "balance"), 5);
+  expect(waiting.result).toBe(5);
+});

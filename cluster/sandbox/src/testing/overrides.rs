@@ -1,6 +1,6 @@
 //! Stores the values that a test has set with `set_source`. The stub instances in `stand_in` read and publish them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -17,6 +17,8 @@ struct Content {
     value: BTreeMap<Address, BTreeMap<Part, Data>>,
     /// The caller of each open call to a stub instance, so that the stub can forward the test's reply.
     callers: BTreeMap<CallId, Address>,
+    /// The workers that run in the test, if all others are mocked.
+    running: Option<BTreeSet<String>>,
 }
 
 impl SourceOverrides {
@@ -27,6 +29,19 @@ impl SourceOverrides {
         let has_changed = parts.get(&part) != Some(&value);
         parts.insert(part, value);
         has_changed
+    }
+
+    /// Declares that the test mocks all workers except these.
+    pub(super) fn mock_all_except(&self, running: BTreeSet<String>) {
+        self.0.lock().running = Some(running);
+    }
+
+    /// Returns whether the test mocks a source, but has not set it yet.
+    pub(super) fn is_unset(&self, source: &Address) -> bool {
+        let content = self.0.lock();
+        let running = content.running.as_ref();
+        running.is_some_and(|names| !names.contains(source.name()))
+            && !content.value.contains_key(source)
     }
 
     /// Returns whether any part of the source was set.

@@ -38,6 +38,13 @@ impl Running {
         options: &TestOptions,
     ) -> Result<Running, TestError> {
         let mut running = Running::empty(program, name, options)?;
+        if program.edition().has_workflows() {
+            let functions = program.workers().filter(|worker| worker.options.reactive);
+            let names = functions.map(|worker| worker.name.clone());
+            running
+                .overrides
+                .mock_all_except(names.chain([name.to_owned()]).collect());
+        }
         let functions = running.sandbox.services().functions.clone();
         let others = functions.iter().map(String::as_str);
         let others: Vec<&str> = others.filter(|other| *other != name).collect();
