@@ -104,6 +104,11 @@ describe("a refusal needs proof", () => {
     expect([worker.error.code, paths(requests)]).toEqual(["E0362", ["subscriptions", "old", "old"]]);
   });
 
+  test("which status 501 is, as for a service", async () => {
+    const { worker, requests } = await run(Replace, "POST", [200, 501]);
+    expect([worker.status, paths(requests)]).toEqual(["failed", ["subscriptions", "old", "cancellations"]]);
+  });
+
   test("which a stored response is", async () => {
     const { worker, requests } = await run(Replace, "POST", [200, 504, { status: 400, headers: { "idempotent-replayed": "true" } }]);
     expect([worker.status, paths(requests).at(-1)]).toEqual(["failed", "cancellations"]);

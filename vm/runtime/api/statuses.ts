@@ -16,7 +16,7 @@ export type Meaning =
   /** An earlier attempt may have had an effect, and no later one will tell. */
   | "inconclusive";
 
-/** The meanings for a first attempt, and for one that follows an attempt in doubt. Any other 4xx is a refusal, and 5xx is transient. */
+/** The meanings for a first attempt, and for one that follows an attempt in doubt. Any other 4xx is a refusal, and any other 5xx is transient. */
 const STATUSES: Record<number, [first: Meaning, resent: Meaning]> = {
   400: ["refused", "inconclusive"],
   401: ["unauthorized", "unauthorized"],
@@ -31,6 +31,7 @@ const STATUSES: Record<number, [first: Meaning, resent: Meaning]> = {
   423: ["refused", "transient"],
   425: ["transient", "transient"],
   429: ["throttled", "throttled"],
+  501: ["refused", "inconclusive"],
 };
 
 /** The statuses with which a receiver says that there is nothing left to delete or undo. */

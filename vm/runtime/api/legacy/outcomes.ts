@@ -20,7 +20,8 @@ interface Verdict {
 
 function judgeStatus(status: number, answer: Message, isResent: boolean): Verdict {
   if (status < 400) return { state: "answered" };
-  const meaning = meaningOf(status, isResent && UNSETTLING.includes(status));
+  // The rules of these programs promise a retry after every 5xx.
+  const meaning = status >= 500 ? "transient" : meaningOf(status, isResent && UNSETTLING.includes(status));
   if (meaning === "throttled") return { state: "unsent", failure: "transient" };
   if (meaning === "transient") return { state: "unknown", failure: "transient" };
   if (meaning === "unauthorized") return { state: "unsent", failure: "bug" };
