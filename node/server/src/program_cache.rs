@@ -1,7 +1,10 @@
-//! Shares large programs between the shards of a node and its gateway.
+//! The decoded programs of a node. They are keyed by the hash of their content, so they never become stale.
 //!
 //! A program with npm packages takes long to verify and occupies megabytes, and every shard installs it at the same
-//! time. Small programs are not shared, so their shards do not contend for one pool of turn memory.
+//! time, so the shards and the gateway share it. Small programs are not shared, so their shards do not contend for one
+//! pool of turn memory. The gateway also keeps the programs that it has decoded for reads.
+
+mod lru;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -9,6 +12,7 @@ use std::sync::{Arc, Weak};
 use cluster::engine::script::{self, ScriptEngine};
 use cluster::engine::{Engine, Program};
 use cluster::message::ProgramId;
+use lru::Lru;
 use parking_lot::Mutex;
 
 /// The encoded size from which a program is shared.
@@ -23,11 +27,36 @@ pub(crate) struct ProgramCache {
     programs: Mutex<BTreeMap<ProgramId, Weak<vm::Program>>>,
     /// Its lock is held during a load, so that other shards wait for it instead of repeating it.
     recent: Mutex<VecDeque<Arc<vm::Program>>>,
+    for_reads: Mutex<Lru<vm::Program>>,
 }
 
 impl ProgramCache {
-    /// Returns a large program that is loaded.
-    pub(crate) fn shared(&self, id: ProgramId) -> Option<Arc<vm::Program>> {
+    /// Returns a program for a read, if it is decoded.
+    pub(crate) fn known(&self, id: ProgramId) -> Option<Arc<vm::Program>> {
+        let cached = self.for_reads.lock().get(id);
+        cached.or_else(|| self.shared(id))
+    }
+
+    /// Returns a program for a read, and calls `decode` if it is not known. `decode` returns the program and its encoded
+    /// size, or `None` if it does not exist.
+    pub(crate) fn get<E>(
+        &self,
+        id: ProgramId,
+        decode: impl FnOnce() -> Result<Option<(vm::Program, usize)>, E>,
+    ) -> Result<Option<Arc<vm::Program>>, E> {
+        if let Some(known) = self.known(id) {
+            return Ok(Some(known));
+        }
+        // Decode outside the lock, so that cache hits are not blocked.
+        let Some((program, bytes)) = decode()? else {
+            return Ok(None);
+        };
+        let program = Arc::new(program);
+        Ok(Some(self.for_reads.lock().insert(id, program, bytes)))
+    }
+
+    /// Returns a large program that a shard has loaded.
+    fn shared(&self, id: ProgramId) -> Option<Arc<vm::Program>> {
         self.programs.lock().get(&id).and_then(Weak::upgrade)
     }
 }
@@ -63,17 +92,47 @@ impl Engine for ProgramCache {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_large_program_is_shared_while_it_is_in_use() {
-        let text = format!(
-            "export const Big = act(noop()) // {}",
-            "x".repeat(SHARED_BYTES_MIN)
-        );
+    fn encoded(padding: usize) -> Vec<u8> {
+        let text = format!("export const Big = act(noop()) // {}", "x".repeat(padding));
         let compiled = compiler::compile(
             &vm::Source::new("big.js", text),
             &vm::BuildLimits::default(),
         );
-        let bytes = compiled.unwrap().program.encode();
+        compiled.unwrap().program.encode()
+    }
+
+    /// Reads a program, and returns whether it had to be decoded.
+    fn read(cache: &ProgramCache, bytes: &[u8]) -> bool {
+        let mut is_decoded = false;
+        let found = cache.get(ProgramId(blake3::hash(bytes).into()), || {
+            is_decoded = true;
+            script::decode(bytes).map(|program| Some((program, bytes.len())))
+        });
+        assert!(found.unwrap().is_some());
+        is_decoded
+    }
+
+    #[test]
+    fn reads_decode_a_program_once() {
+        let cache = ProgramCache::default();
+        let bytes = encoded(0);
+        let id = ProgramId(blake3::hash(&bytes).into());
+        assert!(cache.get(id, || Ok::<_, ()>(None)).unwrap().is_none());
+        assert!(read(&cache, &bytes), "a missing program is not cached");
+        assert!(!read(&cache, &bytes));
+    }
+
+    #[test]
+    fn reads_do_not_decode_a_program_that_a_shard_has_loaded() {
+        let cache = ProgramCache::default();
+        let bytes = encoded(SHARED_BYTES_MIN);
+        drop(cache.load(&bytes).unwrap());
+        assert!(!read(&cache, &bytes));
+    }
+
+    #[test]
+    fn a_large_program_is_shared_while_it_is_in_use() {
+        let bytes = encoded(SHARED_BYTES_MIN);
         let cache = ProgramCache::default();
         let id = ProgramId(blake3::hash(&bytes).into());
         drop(cache.load(&bytes).unwrap());

@@ -9,12 +9,12 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation};
 
+use super::file;
 use crate::ports::Entropy;
-use crate::ports::disk::{Disk, Fill};
+use crate::ports::disk::Disk;
 use crate::types::{NodeId, Proposal};
 
 const FILE: &str = "identity";
-const NEXT_FILE: &str = "identity.next";
 const VERSION: u8 = 1;
 
 /// Ids stay below 2^48, so that every JSON reader keeps them exact.
@@ -115,29 +115,16 @@ impl IdentityFile {
 
     /// Reads the identity, or returns `None` if there is no file.
     pub fn load(&self) -> Result<Option<Identity>, IdentityError> {
-        let file = match self.disk.open(FILE) {
-            Ok(file) => file,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(error.into()),
-        };
-        let mut bytes = vec![0; file.length_bytes()? as usize];
-        file.read_at(0, &mut bytes)?;
-        decode(&bytes).map(Some)
+        match file::read(&*self.disk, FILE) {
+            Ok(bytes) => decode(&bytes).map(Some),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Replaces the identity atomically.
     pub fn save(&self, identity: &Identity) -> Result<(), IdentityError> {
-        let bytes = encode(identity);
-        match self.disk.remove(NEXT_FILE) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-            _ => {}
-        }
-        let file = self
-            .disk
-            .create(NEXT_FILE, bytes.len() as u64, Fill::Reserve)?;
-        file.write_at(0, &bytes)?;
-        file.sync_data()?;
-        self.disk.rename(NEXT_FILE, FILE)?;
+        file::write(&*self.disk, FILE, &encode(identity))?;
         self.disk.sync_directory()?;
         Ok(())
     }

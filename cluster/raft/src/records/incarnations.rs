@@ -11,10 +11,10 @@ use cluster::store::GroupId;
 use parking_lot::Mutex;
 use transport::Incarnation;
 
-use crate::ports::disk::{Disk, Fill};
+use super::file;
+use crate::ports::disk::Disk;
 
 const FILE: &str = "lives";
-const NEXT_FILE: &str = "lives.next";
 /// The format without replica numbers. It is written as long as there are none, so that older releases can read it.
 const UNNUMBERED: u8 = 1;
 /// The format with incarnations and replica numbers.
@@ -55,12 +55,8 @@ impl Incarnations {
     /// # Errors
     /// See [`IncarnationsError`]. The node must not start then.
     pub fn open(disk: Arc<dyn Disk>) -> Result<Self, IncarnationsError> {
-        let known = match disk.open(FILE) {
-            Ok(file) => {
-                let mut bytes = vec![0; file.length_bytes()? as usize];
-                file.read_at(0, &mut bytes)?;
-                decode(&bytes)?
-            }
+        let known = match file::read(&*disk, FILE) {
+            Ok(bytes) => decode(&bytes)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => IncarnationRecord::default(),
             Err(error) => return Err(error.into()),
         };
@@ -72,7 +68,7 @@ impl Incarnations {
 
     /// Removes the file, for a node that restarts without data.
     pub(crate) fn clear(disk: &dyn Disk) -> io::Result<()> {
-        super::file::remove(disk, FILE)
+        file::remove(disk, FILE)
     }
 
     /// Returns the incarnation of a group.
@@ -138,16 +134,7 @@ impl Incarnations {
         let mut known = self.known.lock();
         let mut next = known.clone();
         change(&mut next);
-        let bytes = encode(&next);
-        match self.disk.remove(NEXT_FILE) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-            _ => {}
-        }
-        let length = bytes.len() as u64;
-        let file = self.disk.create(NEXT_FILE, length, Fill::Reserve)?;
-        file.write_at(0, &bytes)?;
-        file.sync_data()?;
-        self.disk.rename(NEXT_FILE, FILE)?;
+        file::write(&*self.disk, FILE, &encode(&next))?;
         self.disk.sync_directory()?;
         *known = next;
         Ok(())

@@ -21,7 +21,6 @@ pub(crate) mod outcomes;
 mod overview;
 mod parse;
 mod plans;
-mod program_cache;
 mod propagation;
 pub mod queries;
 mod reactive;
@@ -94,7 +93,7 @@ pub struct Gateway {
     pub(crate) budget_max: u32,
     message_bytes_max: usize,
     admission: admission::Admission,
-    pub(crate) programs: program_cache::ProgramCache<vm::Program>,
+    pub(crate) programs: Arc<crate::program_cache::ProgramCache>,
     plans: plans::PlanCache,
     expressions: queries::expression::ExpressionCache,
     sequence: AtomicU64,
@@ -110,7 +109,7 @@ impl Gateway {
         spans: Option<Arc<crate::telemetry::OtlpSink>>,
         limits: GatewayLimits,
         of_turns: vm::Limits,
-        engine: Arc<crate::program_cache::ProgramCache>,
+        programs: Arc<crate::program_cache::ProgramCache>,
     ) -> Gateway {
         Gateway {
             groups,
@@ -121,7 +120,7 @@ impl Gateway {
             message_bytes_max: limits.message_bytes_max,
             admission: admission::Admission::new(limits),
             plans: plans::PlanCache::default(),
-            programs: program_cache::ProgramCache::new(move |id| engine.shared(id)),
+            programs,
             expressions: queries::expression::ExpressionCache::default(),
             sequence: AtomicU64::new(1),
             clock: AtomicU64::new(0),
