@@ -295,8 +295,8 @@ fn refused_hint(code: &str) -> Option<&'static str> {
             "let the handler return, or defer its request to simulate a service that does not answer"
         }
         codes::NOT_RESUMED => {
-            "deploy a fix that leaves the completed part of the run unchanged, or migrate with `troupe migrate` and its \
-             options first; if the fix is in another worker, resume with `--keep-program`"
+            "for a suspended run, deploy a fix that leaves its completed part unchanged, or migrate with `troupe migrate` \
+             and its options first; if the fix is in another worker, resume with `--keep-program`"
         }
         codes::BACKUP_GONE => "start a new backup by omitting `cut` and `from`",
         codes::RUNNING => "send it a message with `troupe send`, or stop it with `troupe kill`",

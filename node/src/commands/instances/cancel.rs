@@ -96,7 +96,7 @@ fn report_handlers(arguments: &CancelArguments, view: &InstanceView) -> anyhow::
         return output::json(view);
     }
     output::line(&format!(
-        "cancelled the running handlers of {}/{}; the instance continues and keeps its fields",
+        "cancelled the running methods of {}/{}; the instance continues and keeps its fields",
         view.name, view.key
     ));
     super::get::unresolved(&view.unresolved);

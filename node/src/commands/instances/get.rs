@@ -67,7 +67,7 @@ fn print_internals(view: &InstanceView) {
     output::line(&format!("shard     {}{node}", view.shard));
 }
 
-fn print_values(view: &InstanceView) {
+pub(super) fn print_states(view: &InstanceView) {
     for (at, state) in view.state.iter().enumerate() {
         let is_schedules = view.state_names.get(at).and_then(Option::as_deref) == Some("schedules");
         let label = if is_schedules && view.edition >= Some(3) {
@@ -77,6 +77,10 @@ fn print_values(view: &InstanceView) {
         };
         output::line(&format!("{label:<10}{state}"));
     }
+}
+
+fn print_values(view: &InstanceView) {
+    print_states(view);
     if let Some(size) = &view.size {
         print_size(size);
     }

@@ -25,9 +25,7 @@ pub(in crate::commands) fn run(
     output::line(&format!("restarted {}/{}", view.name, view.key));
     output::line(&format!("status    {}", view.status));
     output::line(&format!("program   {}", view.program));
-    for state in &view.state {
-        output::line(&format!("state     {state}"));
-    }
+    super::get::print_states(&view);
     // A client may restart an instance without the permission to read its calls.
     calls.iter().for_each(print_repeated);
     super::get::unresolved(&view.unresolved);

@@ -21,6 +21,10 @@ pub(in crate::commands) fn run(arguments: &ResultArguments) -> anyhow::Result<()
         ("completed", _) => {}
         ("failed", Some(error)) => bail!("{name} failed: {}", super::get::failure(error)),
         (status, _) if has_ended(&view) => bail!("{name} was {status} and has no result"),
+        ("suspended", _) => bail!(
+            "{name} is suspended; `troupe get {quoted_name}` shows why, and `troupe resume {quoted_name}` continues it",
+            quoted_name = output::shell_word(&name)
+        ),
         (status, _) => bail!(
             "{name} has not ended (status: {status})\nhint: pass `--wait` to wait for it, or see its state with \
              `troupe get {quoted_name}`",

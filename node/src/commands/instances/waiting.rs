@@ -19,9 +19,16 @@ pub(in crate::commands) fn warn(client: &Client, name: &str, delivery: &Delivery
         return;
     }
     let served = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(name)));
-    if served.is_ok_and(|served| served.worker.daemon) {
+    if let Ok(served) = served
+        && served.worker.daemon
+    {
+        let kind = if served.worker.edition >= Some(3) {
+            "an actor"
+        } else {
+            "a daemon"
+        };
         eprintln!(
-            "note: {name} is a daemon, so its run may never end; use `--wait turn` to wait only until the message \
+            "note: {name} is {kind}, so its run may never end; use `--wait turn` to wait only until the message \
              is processed"
         );
     }

@@ -12,6 +12,9 @@ pub(super) fn replacement(name: &str) -> Option<&'static str> {
         }
         "worker" => "use `remote(Worker, key)` for a worker, or `service(name)` for a service",
         "kill" => "use `cancel(Workflow, key)`",
+        "waitFor" => "use `until`",
+        "config" => "a workflow receives its input as its argument",
+        "self" => "`instanceKey()` returns the key of this instance",
         "delay" => "use `sleep`",
         _ => return None,
     })

@@ -96,15 +96,13 @@ pub(super) fn unsupported_global_hint(name: &str) -> Option<&'static str> {
         "Float16Array" => "use `Float32Array`",
         "Buffer" => "use `Uint8Array`, `TextEncoder` and `btoa`",
         "window" | "global" => "use `globalThis`",
-        "process" => {
-            "define the variables of `process.env` in `troupe.project.json`, or pass settings in `config`"
-        }
+        "process" => "define the variables of `process.env` in `troupe.project.json`",
         "Deno" | "Bun" => {
-            "scripts have no access to files or environment variables; pass settings in `config`"
+            "scripts have no access to files; define settings in `troupe.project.json`, and read them from `process.env`"
         }
         "require" | "module" | "exports" => "use `import` and `export`",
         "document" | "alert" | "prompt" | "localStorage" | "sessionStorage" => {
-            "workers have no browser APIs; send a message instead"
+            "workers have no browser APIs; their state is already durable, and clients reach them through messages"
         }
         "performance" => "use `Date.now()`, which returns the time of the current message",
         "Event" | "EventTarget" => "workers communicate through messages: `send`, `receive`",

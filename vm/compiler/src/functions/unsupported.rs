@@ -39,7 +39,7 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     (
         Construct::Await,
         "`await` outside an async function",
-        "mark the function `async`, or move the code into a worker: `act(async self => …)`",
+        "mark the function `async`, or move the code into an async worker",
     ),
     (
         Construct::Arguments,

@@ -2,7 +2,7 @@
 //!
 //! Instances hold their objects and closures, and a migration carries those over only if the file is unchanged. These
 //! files therefore never change. Newer files replace their globals, and edition 2 leaves the replaced ones out.
-//! Those are in `runtime/legacy`, which their names in programs omit.
+//! Those are in `vm/runtime/legacy`, which their names in programs omit.
 
 use crate::modules::Graph;
 

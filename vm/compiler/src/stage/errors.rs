@@ -22,11 +22,10 @@ fn for_build_stage(message: &str) -> String {
 fn hint_of_limit(code: ErrorCode) -> Option<&'static str> {
     if code == codes::LIMIT_INSTRUCTIONS {
         Some(
-            "make sure that the loop ends, or move the computation to run time: `withState(() => …, …)`, \
-             `computeState([], () => …)`",
+            "make sure that the loop ends, or move the computation into a worker, where it runs later",
         )
     } else if code == codes::LIMIT_MEMORY {
-        Some("create large data at run time with `withState(() => …, …)`, or send it to the worker")
+        Some("create large data inside a worker, or send it to the worker")
     } else if code == codes::LIMIT_CALL_DEPTH {
         Some("make sure that the recursion ends, or use a loop: `for (const item of items) …`")
     } else {

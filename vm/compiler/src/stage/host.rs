@@ -18,14 +18,35 @@ use super::tables::{Action, AddressSpec, Kind, OperandSpec, RefSpec, WaitSpec, h
 use super::{Stage, current_span, timers};
 use crate::trees::UnmatchedPolicy;
 
+/// Describes a function of the scheduler in the terms of edition 3, whose API calls some of them internally.
+fn public_name(name: &Text) -> String {
+    match name.to_string().as_str() {
+        "address" | "beginFrame" => "this function".to_owned(),
+        name => format!("`{name}`"),
+    }
+}
+
 impl<'p> Stage<'_, 'p> {
+    /// Returns the error for a value that only a running worker has. `source` is the call that produces it.
+    fn missing_at_deploy(&self, value: &str, source: &str) -> Trap {
+        let remedy = if self.edition.has_workflows() {
+            "use it in a workflow or a method".to_owned()
+        } else {
+            format!("use it inside a worker, or in a tree with `withState(() => {source}, …)`")
+        };
+        Trap::fatal(
+            codes::STAGE,
+            format!("{value} is not available at deploy time; {remedy}"),
+        )
+    }
+
     /// Returns the error for a function that only a running async worker can call.
     fn unavailable(&self, machine: &Machine<'p>, name: &Text) -> Trap {
         let error = |message: String| {
             vm::Diagnostic::error(codes::STAGE, timers::own_span(machine), message)
         };
         Trap::rejected(if self.edition.has_workflows() {
-            error(format!("`{name}` cannot be used at the top level, which runs at deploy time"))
+            error(format!("{} cannot be used at the top level, which runs at deploy time", public_name(name)))
                 .with_hint("call it in a workflow or in a method of an actor; for recurring work, use a schedule")
         } else {
             error(format!(
@@ -196,11 +217,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
     }
 
     fn now_ms(&self) -> Result<f64, Trap> {
-        Err(Trap::fatal(
-            codes::STAGE,
-            "the current time is not available at deploy time; read it inside a worker, or in a tree with \
-             `withState(() => Date.now(), …)`",
-        ))
+        Err(self.missing_at_deploy("the current time", "Date.now()"))
     }
 
     fn clock(&self, machine: &Machine<'p>, _: f64) -> f64 {
@@ -219,11 +236,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
             return Ok(0);
         }
         self.randomness.is_requested.set(true);
-        Err(Trap::fatal(
-            codes::STAGE,
-            "randomness is not available at deploy time; use it inside a worker, or in a tree with `withState(() \
-             => Math.random(), …)`",
-        ))
+        Err(self.missing_at_deploy("randomness", "Math.random()"))
     }
 
     fn print(&self, _: String) {}

@@ -142,8 +142,8 @@ fn assignment(machine: &Machine<'_>, variable: u32) -> Diagnostic {
         machine.code.variable_name(variable)
     );
     Diagnostic::error(codes::CAPTURE_ASSIGNED, Span::default(), message)
-        .with_note("only async and class workers have their own copy of module state")
-        .with_hint("store changing values in state: `withState(() => …, handle => …)`")
+        .with_note("this function has no copy of the module's variables")
+        .with_hint("compute the result from the function's arguments, or keep the value in the worker's state")
 }
 
 /// Returns the error for an async function where a command tree or an option needs a synchronous one.
@@ -156,7 +156,7 @@ pub(super) fn async_in_tree<'p>(machine: &Machine<'p>, function: &Value<'p>) -> 
         span.unwrap_or_default(),
         "this function cannot be async",
     );
-    Box::new(diagnostic.with_hint("remove `async`; to await, make the whole worker async (`act(async self => …)`) or spawn an async child"))
+    Box::new(diagnostic.with_hint("remove `async`; only the body of a workflow or another async worker, and methods, can await"))
 }
 
 /// Applies the rules for captured variables to a closure of a standard program: it must not assign to them, and they

@@ -78,7 +78,7 @@ pub(super) fn name_workers<'p>(
             );
             let diagnostic = Diagnostic::error(codes::WORKER_NAME, export.span, message);
             return Err(Box::new(
-                diagnostic.with_hint("call `act` once for each name"),
+                diagnostic.with_hint("define one worker for each name"),
             ));
         }
         worker.name = name;

@@ -122,11 +122,11 @@ fn unknown_handler<'a>(
     if handlers.iter().any(|handler| handler == stub.method) {
         return None;
     }
-    let message = format!("`{}` has no handler `{}`", worker.name, stub.method);
+    let message = format!("`{}` has no method `{}`", worker.name, stub.method);
     let hint = match closest(stub.method, handlers.iter().map(String::as_str)) {
         Some(guess) => format!("did you mean `{guess}`?"),
         None if handlers.is_empty() => "add a public method to the class".to_owned(),
-        None => format!("its handlers are `{}`", handlers.join("`, `")),
+        None => format!("its methods are `{}`", handlers.join("`, `")),
     };
     Some(Diagnostic::error(codes::NO_HANDLER, call.callee.span().into(), message).with_hint(hint))
 }

@@ -33,10 +33,8 @@ pub(super) fn tasks<'p>(
         Some(FunctionKind::Async) => None,
         Some(kind) if kind.is_class() => Some(members(arguments.machine, body)?),
         Some(kind) if kind.is_generator() => {
-            return Err(arguments.error_with_hint(
-                "`act` does not accept a generator",
-                "use an async function: `act(async self => …)`",
-            ));
+            return Err(arguments
+                .error_with_hint("a worker cannot be a generator", "use an async function"));
         }
         _ if arguments.stage.edition.has_workflows() => None,
         _ => return Ok(None),
@@ -137,7 +135,7 @@ pub(super) fn class_option<'p>(
                 let wanted = item.as_text().map(ToString::to_string).unwrap_or_default();
                 if !class.handlers.contains(&wanted) {
                     let message = format!(
-                        "the option `concurrent` names {}, which is not a handler of the class",
+                        "the option `concurrent` names {}, which is not a public method of the class",
                         arguments.describe(item)
                     );
                     let guess = closest(&wanted, class.handlers.iter().map(String::as_str));
