@@ -24,6 +24,7 @@ mod past_settings;
 mod pending_work;
 mod programs;
 pub(crate) mod receipts;
+mod resume;
 mod routes;
 mod schedules;
 mod services;
@@ -68,6 +69,7 @@ pub use programs::{
     scan_program_users, shared_program_version, shown_result,
 };
 pub use receipts::request_of_step;
+pub use resume::{ResumeFacts, resume_facts};
 pub use routes::route;
 pub use schedules::{schedule_is_paused, scheduled_run};
 pub use services::{

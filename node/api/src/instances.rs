@@ -133,6 +133,12 @@ pub struct InstanceView {
     /// With `details`: the open waits; at most 100.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits: Vec<OpenWaitView>,
+    /// With `details`, if the run has failed: whether a resume would continue it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub can_continue: Option<bool>,
+    /// With `details`: whether all instances of the worker are paused, so that this one cannot be resumed alone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_worker_paused: bool,
 }
 
 /// An open wait of a run.

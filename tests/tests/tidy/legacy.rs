@@ -6,7 +6,7 @@ use crate::imports::imports;
 use crate::sources::{root, rust};
 
 /// Each file outside a `legacy` module that may import one. It selects the old behaviour, and implements none of it.
-const CALLERS: [&str; 8] = [
+const CALLERS: [&str; 10] = [
     "cluster/raft/src/leadership/mod.rs",
     "cluster/src/replay.rs",
     "cluster/src/shard.rs",
@@ -14,7 +14,9 @@ const CALLERS: [&str; 8] = [
     "cluster/src/shard/commands/restart.rs",
     "cluster/src/shard/turns/turn.rs",
     "cluster/src/wording/mod.rs",
+    "vm/src/tasks/turn/continuations.rs",
     "vm/src/tasks/turn/keys/mod.rs",
+    "vm/src/tasks/turn/turn_budget.rs",
 ];
 
 /// The files of `vm/runtime` whose objects stored runs hold, with their hashes.
@@ -31,9 +33,7 @@ const RELEASED_FILES: [(&str, &str); 8] = [
 
 #[test]
 fn only_listed_files_use_frozen_modules() {
-    let is_frozen = |module: &[String]| {
-        (module.iter()).any(|name| ["legacy", "counted", "edition1"].contains(&name.as_str()))
-    };
+    let is_frozen = |module: &[String]| module.iter().any(|name| name == "legacy");
     let sources = rust();
     let all = ["cluster/src", "cluster/raft/src", "vm/src"].map(|root| imports(root, &sources));
     let callers = all.iter().flatten();

@@ -408,5 +408,9 @@ predicates! {
         /// Getters are sources, nodes watch reactive functions, a message can name its user, and labels have an ordered
         /// index.
         has_live_values,
+        /// A node can ask whether an instance can be resumed.
+        reports_resumability,
+        /// The errors of edition 3 speak of workflows and methods, instead of `act` and handlers.
+        uses_workflow_terms,
     }
 }

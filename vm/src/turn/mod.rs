@@ -119,8 +119,8 @@ fn turn_async(
     let mut started = worker.clone();
     let Worker { core, tree, .. } = &mut started;
     if core.phase == Phase::New && context.cause.is_some() && has_one_cause {
-        (core.cause, core.keys_follow_cause) =
-            (context.cause, script.0.edition().never_guesses_keys());
+        core.cause = context.cause;
+        core.keys_follow_cause = script.0.edition().never_guesses_keys();
     }
     let commands = run_commands(script, core, tree, input, context, run_all);
     if !tree.waits_for_tasks() {

@@ -163,7 +163,9 @@ fn begin_tree_wait(recorder: &mut Recorder, worker: &Worker, turn: &Turn) {
         Effect::SetTimer { at_ms, .. } => Some(*at_ms),
         _ => None,
     });
-    if let Some(kind) = kinds.next().filter(|_| worker.calls().next().is_none()) {
+    if let Some(kind) = kinds.next()
+        && worker.calls().next().is_none()
+    {
         let wait = Wait {
             kind,
             deadline_ms: deadlines.min(),

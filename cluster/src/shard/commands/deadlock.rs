@@ -54,7 +54,7 @@ fn act(workers: &mut Workers, request: &DeadlockRequest) -> Result<bool, ShardEr
     };
     workers.cache.put(handle, instance);
     if is_done && request.action == DeadlockAction::CancelQueued {
-        workers.cancel(&request.target, (stamp.clone(), None))?;
+        workers.cancel(&request.target, stamp.clone(), None)?;
     }
     Ok(is_done)
 }

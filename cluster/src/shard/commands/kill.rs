@@ -49,7 +49,7 @@ pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome
             let message = workers.routing.records.wording().cancel_reactive(target);
             return Ok(Some(Rejection::new(codes::REACTIVE, message)));
         }
-        workers.cancel(target, (request.gateway.stamp.clone(), None))?;
+        workers.cancel(target, request.gateway.stamp.clone(), None)?;
         workers.run_queue()?;
         Ok(None)
     })

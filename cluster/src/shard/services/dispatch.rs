@@ -12,6 +12,7 @@ mod attempts;
 mod claims;
 mod deliveries;
 mod dispatchers;
+mod fair_queue;
 mod gates;
 mod handovers;
 mod host_reports;
@@ -25,7 +26,6 @@ mod progress;
 mod request_index;
 mod responses;
 mod tickets;
-mod turns;
 mod withdrawals;
 
 use transport::{Address, MessageId};

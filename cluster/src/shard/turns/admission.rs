@@ -68,7 +68,8 @@ impl Routing {
 
     /// Rejects a client while the worker is being stopped, or has too long a backlog.
     pub(crate) fn worker_busy(&self, target: &Address) -> Option<Rejection> {
-        let (name, queued) = (target.name(), self.queued_for(target));
+        let name = target.name();
+        let queued = self.queued_for(target);
         let message = if self.is_stopping(target) {
             format!("all instances of {name} are being killed or cancelled; try again later")
         } else if queued > self.records.limits.queue_soft {
@@ -95,10 +96,12 @@ impl Routing {
 
     /// Rejects a client while the namespace is at its quota of stored bytes or of turns.
     pub(crate) fn over_quota(&self, target: &Address) -> Option<Rejection> {
-        let (namespace, now_ms) = (target.namespace(), self.records.now_ms);
+        let namespace = target.namespace();
+        let now_ms = self.records.now_ms;
         let record = self.records.quotas.get(namespace)?;
         if record.is_full() {
-            let (stored, limit) = (record.stored_bytes(), record.quota.stored_bytes?);
+            let stored = record.stored_bytes();
+            let limit = record.quota.stored_bytes?;
             let message = format!(
                 "namespace {namespace} stores about {stored} bytes and its quota is {limit} (`stored_bytes`); \
                  raise it with `troupe quota set`, or wait until ended runs expire"
@@ -210,7 +213,8 @@ impl Workers {
         if self.routing.stop_covering(instance, stamp).is_some() {
             return Ok(Some(stopped(instance)));
         }
-        let (records, namespace) = (&self.routing.records, instance.namespace());
+        let records = &self.routing.records;
+        let namespace = instance.namespace();
         let Some(record) = records.quotas.get(namespace) else {
             return Ok(None);
         };
@@ -292,7 +296,8 @@ impl Workers {
         let Some(stop) = self.routing.stop_covering(&message.to, &message.stamp) else {
             return Ok(false);
         };
-        let (undoes, until_ms) = (stop.effect, stop.until.millis());
+        let undoes = stop.effect;
+        let until_ms = stop.until.millis();
         let is_work = matches!(
             message.intent.to_worker().without_started_run(),
             Intent::Send | Intent::Call(_) | Intent::Existing | Intent::CallExisting

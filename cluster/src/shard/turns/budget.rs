@@ -34,7 +34,8 @@ impl InstructionBudget {
 
     /// Begins a command, or continues one that has already spent instructions in another shard.
     pub(crate) fn begin(&mut self, spent: u64, slice: Option<u64>) {
-        (self.spent, self.slice) = (spent, slice);
+        self.spent = spent;
+        self.slice = slice;
     }
 
     pub(crate) const fn spent(&self) -> u64 {
@@ -74,6 +75,7 @@ impl InstructionBudget {
     }
 
     pub(crate) const fn leave_pool(&mut self, now_ms: u64) {
-        (self.surcharge, self.pool) = (0, (now_ms, self.spent));
+        self.surcharge = 0;
+        self.pool = (now_ms, self.spent);
     }
 }

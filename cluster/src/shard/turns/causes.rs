@@ -90,8 +90,10 @@ impl Routing {
         gateway: &GatewayHeader,
         to: &Address,
     ) -> Result<Option<Cause>, ShardError> {
-        let idempotency = gateway.idempotency.as_ref();
-        let Some(idempotency) = idempotency.filter(|_| self.records.has_causes()) else {
+        if !self.records.has_causes() {
+            return Ok(None);
+        }
+        let Some(idempotency) = &gateway.idempotency else {
             return Ok(None);
         };
         let first = cause_of(to, &idempotency.digest, &idempotency.key);

@@ -19,7 +19,9 @@ use crate::store::prefix_end;
 impl Workers {
     pub(in crate::shard) fn delay(&mut self, message: &Message, due_ms: u64) {
         let records = &mut self.routing.records;
-        let (number, id, to) = (records.tick().packed(), message.stamp.id, &message.to);
+        let number = records.tick().packed();
+        let id = message.stamp.id;
+        let to = &message.to;
         let bytes = keys::encode_record(message);
         records.meta.link(keys::DELAYED, &bytes);
         if let Some(quota) = records.quotas.get_mut(to.namespace()) {
@@ -72,7 +74,8 @@ impl Workers {
         let Some(message) = self.take_delayed(to, number)? else {
             return Ok(());
         };
-        let (records, id) = (&mut self.routing.records, message.stamp.id);
+        let records = &mut self.routing.records;
+        let id = message.stamp.id;
         let fate = query::message(&*records.store, id)?.map(|record| record.fate);
         if let Some(MessageFate::Delayed { due_ms, .. }) = fate {
             self.timers
@@ -100,7 +103,8 @@ impl Workers {
     }
 
     fn take_delayed(&mut self, to: &Address, number: u64) -> Result<Option<Message>, ShardError> {
-        let (key, store) = (keys::delayed(to, number), &mut self.routing.records.store);
+        let key = keys::delayed(to, number);
+        let store = &mut self.routing.records.store;
         let Some(bytes) = store.get(&key)? else {
             return Ok(None);
         };

@@ -277,7 +277,8 @@ impl Records {
         if facts.keyed {
             let mut instructions = 0;
             let key = if self.enter_script(&message.to) {
-                let (name, limits) = (message.to.name(), &self.limits.turn);
+                let name = message.to.name();
+                let limits = &self.limits.turn;
                 program.key_of(
                     name,
                     &message.body,

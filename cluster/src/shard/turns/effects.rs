@@ -36,7 +36,8 @@ impl Workers {
         effects: Vec<Effect>,
         mut log: FactLog,
     ) -> Result<EffectsSummary, ShardError> {
-        let (at, count) = (self.routing.records.time_of_turn(), effects.len() as u32);
+        let at = self.routing.records.time_of_turn();
+        let count = effects.len() as u32;
         let hash = effects_hash(&effects);
         for (ordinal, mut effect) in effects.into_iter().enumerate() {
             if self.routing.records.semantics.guards_calls() {
@@ -55,7 +56,7 @@ impl Workers {
                 } if to.name == vm::reserved::STORED_RESULTS
                     && self.routing.records.stores_step_results =>
                 {
-                    self.access_step_result(&record.address, &trigger.stamp, (body, intent))?;
+                    self.access_step_result(&record.address, &trigger.stamp, body, intent)?;
                 }
                 effect => {
                     let stamp =
@@ -177,7 +178,7 @@ impl Routing {
                     Err(cause) => return self.records.undeliverable(record, stamp, body, cause),
                 };
                 self.records
-                    .emit_sent(&record.address, stamp.id, to.as_ref(), (&body, intent));
+                    .emit_sent(&record.address, stamp.id, to.as_ref(), &body, intent);
                 if let Some(limiter) = to.as_ref().filter(|to| is_limiter(to)) {
                     self.records.store_slot_request(
                         record,
@@ -187,7 +188,7 @@ impl Routing {
                 }
                 self.records.note_reply(intent, &record.address)?;
                 match to {
-                    Some(to) => self.send_body(record, (stamp, hops), to, (body, intent)),
+                    Some(to) => self.send_body(record, stamp, hops, to, body, intent),
                     None => self.records.emit(record, stamp, body),
                 }
             }
@@ -288,9 +289,11 @@ impl Routing {
     fn send_body(
         &mut self,
         record: &InstanceRecord,
-        (stamp, hops): (Stamp, u32),
+        stamp: Stamp,
+        hops: u32,
         to: Address,
-        (body, mut intent): (Body, Intent),
+        body: Body,
+        mut intent: Intent,
     ) -> Result<(), ShardError> {
         let mut body = for_tenant(body, record, &to);
         if to == record.address {

@@ -154,7 +154,8 @@ impl Records {
         from: &Address,
         message: MessageId,
         to: Option<&Address>,
-        (body, intent): (&Body, Intent),
+        body: &Body,
+        intent: Intent,
     ) {
         // Withdrawals and requests to a limiter are internal, not messages of the worker.
         if !(matches!(intent, Intent::Withdraw(_)) || to.is_some_and(is_limiter)) {

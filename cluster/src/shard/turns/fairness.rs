@@ -200,14 +200,17 @@ impl Workers {
         records
             .budget
             .spend_on_job(records.limits.delivery_instructions);
-        let (before, target) = (records.budget.spent(), job.target().cloned());
+        let before = records.budget.spent();
+        let target = job.target().cloned();
         if let Some(job) = self.screen(job)? {
             self.run_job(job)?;
         }
         let records = &self.routing.records;
         let is_long =
             |share: u64| records.budget.spent() - before > share.saturating_mul(LONG_TURN_SHARES);
-        if let Some(target) = target.filter(|_| records.budget.share.is_some_and(is_long)) {
+        if let Some(target) = target
+            && records.budget.share.is_some_and(is_long)
+        {
             let lane = Some(target.without_key());
             self.routing.open_lane(&lane).has_long_turns = true;
         }

@@ -37,7 +37,9 @@ impl Records {
                     body: Body::from_data(message.body).with_cause(Some(message.cause)),
                     intent: Intent::Send,
                 };
-                if let Some(interface) = interface.filter(|_| self.semantics.guards_calls()) {
+                if let Some(interface) = interface
+                    && self.semantics.guards_calls()
+                {
                     letter.body.sign_for(interface);
                 }
                 self.dead_letter(letter, failed.error.clone(), Some(record.step))?;

@@ -25,7 +25,11 @@ impl Workers {
     ) {
         // The default idle timeout applies neither to daemons nor to reactive functions, which end without subscribers.
         let ends = !facts.daemon && !facts.reactive;
-        let default_ms = self.routing.records.limits.idle_ms.filter(|_| ends);
+        let default_ms = if ends {
+            self.routing.records.limits.idle_ms
+        } else {
+            None
+        };
         if let Some(after_ms) = facts.idle_ms.or(default_ms) {
             self.reset_idle_timer(instance, after_ms);
         }
@@ -59,7 +63,8 @@ impl Workers {
             return Ok(());
         };
         if let Some(idle) = instance.record.idle {
-            let (records, record) = (&mut self.routing.records, &mut *instance.record);
+            let records = &mut self.routing.records;
+            let record = &mut *instance.record;
             self.timers.cancel(
                 &mut *records.store,
                 TimerKind::Idle,
@@ -118,7 +123,7 @@ impl Workers {
                 self.check_idle_at(&mut instance.record, idle.after_ms, due_ms);
             }
             self.cache.put(handle, instance);
-            self.cancel(address, (stamp, address.with_key(IDLE_SENDER_KEY).ok()))?;
+            self.cancel(address, stamp, address.with_key(IDLE_SENDER_KEY).ok())?;
             return self.explain_cancellation(address, unfinished);
         } else {
             self.complete_idle_run(&mut instance)?;

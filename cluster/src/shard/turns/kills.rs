@@ -55,7 +55,7 @@ impl Workers {
         if self.is_running(&target)? != Some(true) || self.is_reactive_at(&target)? {
             return self.routing.nothing_to_kill(Kill { target, ..kill });
         }
-        self.cancel(&target, (kill.stamp, kill.from))?;
+        self.cancel(&target, kill.stamp, kill.from)?;
         match within_ms {
             Some(within_ms) => self.limit_undoing(&target, within_ms),
             None => Ok(()),
@@ -113,7 +113,8 @@ impl Workers {
     pub(crate) fn cancel(
         &mut self,
         target: &Address,
-        (stamp, from): (Stamp, Option<Address>),
+        stamp: Stamp,
+        from: Option<Address>,
     ) -> Result<(), ShardError> {
         let Some((handle, instance)) = self.take(target)? else {
             return Ok(());

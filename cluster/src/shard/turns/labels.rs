@@ -79,7 +79,8 @@ impl Records {
                 self.order_label(address, label, true);
             }
         }
-        let (key, bytes) = (keys::labels(instance.slot), keys::encode_record(now));
+        let key = keys::labels(instance.slot);
+        let bytes = keys::encode_record(now);
         self.meta.link(keys::LABELS, &bytes);
         if now.is_empty() {
             self.store.delete(&key);

@@ -6,14 +6,15 @@
 use transport::Address;
 
 use super::facts::FactLog;
-use super::kept_input::{BeforeFailure, KeptInput};
 use super::trigger::TurnTrigger;
 use crate::codes;
 use crate::engine::{Effect, End, Run, TurnResult};
 use crate::entries::outcome::Rejection;
 use crate::keys;
 use crate::limits::FRAME_BYTES_MAX;
-use crate::record::{InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
+use crate::record::{
+    BeforeFailure, InstanceRecord, InstanceStatus, KeptInput, TurnInput, TurnOutcome,
+};
 use crate::shard::state::cache::Instance;
 use crate::shard::{Records, ShardError, Workers};
 
@@ -37,7 +38,8 @@ impl BeforeFailure {
         else {
             return None;
         };
-        let (before, record) = (before?, &instance.record);
+        let before = before?;
+        let record = &instance.record;
         let view = before.view();
         // The end of the run withdraws its other calls, fails its callers, and notifies its parent.
         let is_unseen = view.can_repeat_request()
@@ -88,7 +90,7 @@ impl Workers {
                 .worker(&instance.record.worker)
                 .is_some_and(|it| it.workflow);
             result = match self.routing.records.kept_input(&instance.record)? {
-                Some(KeptInput::BeforeFailure(before)) if before.step == instance.record.step => {
+                Some(KeptInput::BeforeFailure(before)) if before.is_latest(&instance.record) => {
                     Some(Ok(self.put_back_run(&mut instance, *before)?))
                 }
                 _ if is_workflow => Some(Err(Rejection::new(
@@ -116,7 +118,9 @@ impl Workers {
         self.routing.load_run(instance)?;
         self.routing.records.note_unresolved(instance, &reported)?;
         let record = &mut *instance.record;
-        (record.status, record.ended_ms, record.failures) = (InstanceStatus::Running, None, 0);
+        record.status = InstanceStatus::Running;
+        record.ended_ms = None;
+        record.failures = 0;
         record.step += 1;
         record.retry_replies = vec![before.reply];
         let input = TurnInput::Migrated {

@@ -101,10 +101,8 @@ impl Routing {
     /// Starts the oldest due run, and records it as the run that is on its way to the limiter.
     fn start_next_due(&mut self, name: &Address) -> Result<(), ShardError> {
         let store = &mut *self.records.store;
-        let (from, until) = (
-            keys::due_run(name, IN_TRANSIT + 1),
-            keys::due_run(name, u64::MAX),
-        );
+        let from = keys::due_run(name, IN_TRANSIT + 1);
+        let until = keys::due_run(name, u64::MAX);
         let Some((key, bytes)) = store.scan(&from, Some(&until), 1)?.pop() else {
             store.delete(&keys::due_run(name, IN_TRANSIT));
             return Ok(());
@@ -201,7 +199,8 @@ impl Workers {
 
 impl Records {
     fn store_due(&mut self, run: Address, program: ProgramId, time_ms: u64) {
-        let (key, since_ms) = (keys::due_run(&run, time_ms), self.now_ms);
+        let key = keys::due_run(&run, time_ms);
+        let since_ms = self.now_ms;
         let bytes = keys::encode_record(&DueRun {
             run,
             program,

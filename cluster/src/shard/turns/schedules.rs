@@ -69,7 +69,7 @@ impl Workers {
                     && !schedule_is_paused(&*self.routing.records.store, &name)?
                 {
                     self.routing
-                        .start_due(&name, (program, &schedule), moved_ms)?;
+                        .start_due(&name, program, &schedule, moved_ms)?;
                     next_ms = schedule.next_after(now_ms);
                 }
                 self.next_tick(&name, tick.slot, next_ms);
@@ -120,8 +120,7 @@ impl Workers {
             .map_or(now_ms, |first_ms| first_ms.saturating_sub(1));
         records.note_missed(name, &schedule, tick.next_ms..=missed_until_ms, reason)?;
         for time_ms in &due {
-            self.routing
-                .start_due(name, (program, &schedule), *time_ms)?;
+            self.routing.start_due(name, program, &schedule, *time_ms)?;
         }
         let done_until_ms = match due.last() {
             Some(last) if due.len() == STARTS_PER_JOB => *last,
@@ -156,7 +155,8 @@ impl Routing {
     fn start_due(
         &mut self,
         name: &Address,
-        (program, schedule): (ProgramId, &Schedule),
+        program: ProgramId,
+        schedule: &Schedule,
         time_ms: u64,
     ) -> Result<(), ShardError> {
         if schedule.overlap == Overlap::Skip {

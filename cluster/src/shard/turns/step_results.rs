@@ -72,7 +72,8 @@ impl Workers {
         &mut self,
         owner: &Address,
         stamp: &Stamp,
-        (message, intent): (Body, Intent),
+        message: Body,
+        intent: Intent,
     ) -> Result<(), ShardError> {
         let request = message.data().unwrap_or_default().to_plain();
         let id = id_of(&request);

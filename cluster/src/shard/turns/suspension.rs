@@ -9,13 +9,13 @@ use vm::Intent;
 
 use super::called_bugs;
 use super::events::Event;
-use super::kept_input::KeptInput;
 use super::trigger::TurnTrigger;
 use crate::engine::Thrown;
 use crate::keys;
 use crate::message::{Body, Message};
 use crate::record::{
-    Failure, InstanceRecord, InstanceStatus, MessageFate, TurnInput, UNTIL_CAUGHT_UP, UNTIL_RESUMED,
+    Failure, InstanceRecord, InstanceStatus, KeptInput, MessageFate, TurnInput, UNTIL_CAUGHT_UP,
+    UNTIL_RESUMED,
 };
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
@@ -49,10 +49,8 @@ impl Workers {
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
-        let (address, error) = (
-            instance.record.address.clone(),
-            instance.record.error.clone(),
-        );
+        let address = instance.record.address.clone();
+        let error = instance.record.error.clone();
         self.routing.load_for_input(&mut instance)?;
         let trigger = self.routing.records.trigger(message);
         self.turn(handle, instance, &trigger)?;

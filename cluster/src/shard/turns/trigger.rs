@@ -88,7 +88,8 @@ impl TurnTrigger {
         else {
             return None;
         };
-        let (body, call) = (body.clone(), Some(CallId::CLIENT));
+        let body = body.clone();
+        let call = Some(CallId::CLIENT);
         Some(TurnTrigger {
             stamp: self.stamp.clone(),
             input: TurnInput::Message {

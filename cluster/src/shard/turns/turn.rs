@@ -15,10 +15,9 @@ use crate::engine::{
 use crate::entries::action::{Action, TurnEvent};
 use crate::keys::QueryError;
 use crate::message::Message;
-use crate::record::{Fact, Failure, InstanceRecord, TurnInput, TurnOutcome};
+use crate::record::{BeforeFailure, Fact, Failure, InstanceRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::facts::FactLog;
-use crate::shard::turns::kept_input::BeforeFailure;
 use crate::shard::turns::monitor::quarantined;
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, Routing, ShardError, Workers};
@@ -132,7 +131,7 @@ impl Workers {
             self.suspend(handle, instance, trigger, thrown);
             return Ok(());
         }
-        self.settle(handle, instance, trigger, before, (ran, outcome))
+        self.settle(handle, instance, trigger, before, ran, outcome)
     }
 
     /// Gives the instance its next step.
@@ -150,16 +149,17 @@ impl Workers {
         let needs_copy = facts.restarts
             || view.may_call_services()
             || matches!(trigger.input, TurnInput::Reply { .. }) && view.can_repeat_request();
+        let copy = if needs_copy {
+            instance.run.as_deref().map(Run::copy)
+        } else {
+            None
+        };
         Ok(Prepared {
             program,
             facts,
             seed: self.routing.records.seed(&instance.record),
             cause,
-            copy: instance
-                .run
-                .as_deref()
-                .filter(|_| needs_copy)
-                .map(Run::copy),
+            copy,
             held_calls: self.routing.records.held_calls(instance),
             unresolved: view.unresolved(),
             was_in_handler: view.has_running_handler(),
@@ -174,10 +174,13 @@ impl Workers {
         mut instance: Box<Instance>,
         trigger: &TurnTrigger,
         mut before: Prepared,
-        (mut ran, outcome): (TurnResult, TurnOutcome),
+        mut ran: TurnResult,
+        outcome: TurnOutcome,
     ) -> Result<(), ShardError> {
         // These read the turn's effects, which `record_turn` consumes, and the run, which `after_turn` may replace.
-        let (records, facts, copy) = (&mut self.routing.records, before.facts, before.copy.take());
+        let records = &mut self.routing.records;
+        let facts = before.facts;
+        let copy = before.copy.take();
         records.note_unresolved(&instance, &before.unresolved)?;
         if let Some(errors) = ran.remarks.retrying.take() {
             records.set_retrying(&instance.record, &errors)?;
@@ -196,8 +199,15 @@ impl Workers {
         if must_undo && let End::Trapped(thrown) = ran.end {
             return self.undo_after(handle, instance, trigger, thrown);
         }
-        let (failures, copy) = (instance.record.failures, copy.filter(|_| facts.restarts));
-        self.after_turn(&before.program, &mut instance, trigger, ran.end, copy)?;
+        let failures = instance.record.failures;
+        let restart_from = if facts.restarts { copy } else { None };
+        self.after_turn(
+            &before.program,
+            &mut instance,
+            trigger,
+            ran.end,
+            restart_from,
+        )?;
         if let Some(before) = revival {
             self.routing.records.allow_revival(&instance.record, before);
         }
@@ -271,7 +281,8 @@ impl Workers {
             !ran.end.is_rolled_back() || ran.effects.is_empty(),
             "a turn that is rolled back has no effects"
         );
-        let (worker, seed) = (&before.facts, before.seed);
+        let worker = &before.facts;
+        let seed = before.seed;
         let mut log = FactLog::new(std::mem::take(&mut ran.remarks.contexts), worker.is_async);
         let has_failed_handler = !ran.remarks.failed_handlers.is_empty();
         if has_failed_handler {
@@ -413,7 +424,8 @@ impl Records {
 
     /// Derives a turn's seed from the entry's entropy and the step. The engine mixes in the run id.
     pub(in crate::shard) fn seed(&self, record: &InstanceRecord) -> [u8; 16] {
-        let (mut seed, step) = (self.entropy, record.step);
+        let mut seed = self.entropy;
+        let step = record.step;
         if self.semantics.hides_entropy() && !self.has_test_seeds {
             // Recordings contain seeds, so a seed must reveal neither the entropy nor the seed of another turn.
             let input = [self.entropy, record.run.0, u128::from(step).to_le_bytes()];
@@ -501,8 +513,13 @@ fn survivor<'a>(
     before: Option<&'a dyn Run>,
     after: Option<&'a dyn Run>,
 ) -> Option<&'a dyn Run> {
-    let run = before.filter(|_| facts.restarts).or(after);
-    run.filter(|_| !facts.restarts_from_start)
+    if facts.restarts_from_start {
+        None
+    } else if facts.restarts {
+        before.or(after)
+    } else {
+        after
+    }
 }
 
 pub(crate) fn corrupt(record: &InstanceRecord, reason: &str) -> ShardError {

@@ -43,6 +43,9 @@ pub struct VersionDetails {
     pub file: String,
     /// How the worker is written.
     pub kind: WorkerKind,
+    /// The edition; absent for a command tree or a reactive function, which editions do not affect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<u32>,
     /// The entry file and the project files that it imports. Packages are omitted.
     pub files: Vec<SourceFile>,
     /// A manifest with the program's edition and variables, to deploy with `files`; absent if they need none.

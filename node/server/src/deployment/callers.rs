@@ -213,9 +213,9 @@ impl Deployment {
                 .worker(&name)
                 .is_some_and(|it| next.program.is_workflow(it))
             {
-                findings
-                    .warnings
-                    .extend(unknown_to_runs(&changed).into_iter().filter(|_| !migrates));
+                if !migrates {
+                    findings.warnings.extend(unknown_to_runs(&changed));
+                }
             } else {
                 query.actors.push(changed);
                 returns.push(next.is_return);

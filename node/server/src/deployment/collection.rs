@@ -35,7 +35,8 @@ pub fn collect_programs(deployment: &Arc<Deployment>) -> JoinHandle<()> {
     let deployment = Arc::clone(deployment);
     tokio::spawn(async move {
         let gateway = &deployment.gateway;
-        let (mut done, mut shared) = (None, BTreeSet::new());
+        let mut done = None;
+        let mut shared = BTreeSet::new();
         loop {
             sleep(POLL_EVERY).await;
             let system = gateway.system();
@@ -87,12 +88,14 @@ impl Deployment {
 
     /// Returns the programs that are in no release, and not among the versions of any worker.
     async fn candidates(&self) -> Result<Vec<ProgramId>, GatewayError> {
-        let (system, now_ms) = (self.gateway.system(), self.gateway.now_ms());
+        let system = self.gateway.system();
+        let now_ms = self.gateway.now_ms();
         if system.programs.len() <= VERSIONS_MAX {
             return Ok(Vec::new());
         }
         let recent = |count| self.gateway.read(ShardId(0), RecentPrograms(count));
-        let (deployed, mut kept) = (recent(usize::MAX).await?, recent(VERSIONS_MAX).await?);
+        let deployed = recent(usize::MAX).await?;
+        let mut kept = recent(VERSIONS_MAX).await?;
         kept.extend(system.names.values().map(|name| name.program));
         kept.extend(
             system
@@ -113,14 +116,14 @@ impl Deployment {
         programs: &mut Vec<ProgramId>,
     ) -> Result<(), GatewayError> {
         let mut next = Some(Vec::new());
-        while let Some(from) = next.filter(|_| !programs.is_empty()) {
-            let (query, started) = (
-                ProgramsInUse {
-                    programs: programs.clone(),
-                    from,
-                },
-                Instant::now(),
-            );
+        while let Some(from) = next
+            && !programs.is_empty()
+        {
+            let query = ProgramsInUse {
+                programs: programs.clone(),
+                from,
+            };
+            let started = Instant::now();
             let used;
             (used, next) = self.gateway.read(shard, query).await?;
             programs.retain(|id| !used.contains(id));
@@ -132,7 +135,8 @@ impl Deployment {
 
     /// Replaces the copies that each shard has of an earlier release's programs. `shared` has those known to have none.
     async fn share_copies(&self, shared: &mut BTreeSet<ProgramId>) -> Result<(), GatewayError> {
-        let (gateway, system) = (&self.gateway, self.gateway.system());
+        let gateway = &self.gateway;
+        let system = self.gateway.system();
         shared.retain(|id| system.programs.contains_key(id));
         for id in system.programs.keys() {
             if shared.contains(id) {

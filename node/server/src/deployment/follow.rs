@@ -333,7 +333,7 @@ impl Deployment {
             needs_migration |= needs_replay(&swept);
             swept.moved = instances.saturating_sub(swept.remaining());
             swept.warnings = each.warnings.get().cloned().unwrap_or_default();
-            report = Some(swept).filter(|_| instances > 0);
+            report = (instances > 0).then_some(swept);
         }
         let options = reach.migration_of(follower);
         if let Some(options) = options.as_ref().or(needs_migration.then_some(&plain)) {

@@ -394,7 +394,8 @@ impl Deployment {
             program: new.cached_encoding(),
             plans: plans.collect(),
         };
-        let (to, gateway) = (ProgramId(new.hash().0), &*self.gateway);
+        let to = ProgramId(new.hash().0);
+        let gateway = &*self.gateway;
         let has_checks = paths.values().any(|path| path.plan.has_checks());
         // Command trees, classes between their handlers, and workflows in `upgrade()` follow the plan however busy they are.
         let is_planned = !has_checks

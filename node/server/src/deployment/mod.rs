@@ -285,7 +285,8 @@ async fn compile(scripts: &Scripts, limits: BuildLimits) -> Result<Vec<Deployed>
 }
 
 fn compile_entries(scripts: &Scripts, limits: &BuildLimits) -> Result<Vec<Deployed>, GatewayError> {
-    let (mut deployed, mut errors) = (Vec::new(), Vec::new());
+    let mut deployed = Vec::new();
+    let mut errors = Vec::new();
     for entry in &scripts.entries {
         match compiler::compile_files(entry, &scripts.files, limits) {
             Ok(compiled) => deployed.push(Deployed {

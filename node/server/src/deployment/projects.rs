@@ -203,10 +203,8 @@ impl Deployment {
         scripts: &Scripts,
         programs: &[Deployed],
     ) -> Vec<ObsoleteView> {
-        let (system, pruned) = (
-            self.gateway.system(),
-            self.pruned(namespace, scripts, programs),
-        );
+        let system = self.gateway.system();
+        let pruned = self.pruned(namespace, scripts, programs);
         let is_superseded =
             |origin: &WorkerOrigin| programs.iter().any(|each| each.supersedes(origin, scripts));
         let mut obsolete = Vec::new();

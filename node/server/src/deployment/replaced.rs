@@ -183,7 +183,8 @@ impl Deployment {
                 is_more: false,
             };
         }
-        let (mut counted, mut after) = (Counted::default(), None);
+        let mut counted = Counted::default();
+        let mut after = None;
         loop {
             let query = Instances {
                 namespace: name.namespace().clone(),
@@ -202,9 +203,9 @@ impl Deployment {
             for instance in running {
                 *counted.by_program.entry(instance.program).or_default() += 1;
             }
-            match page.last().filter(|_| page.len() == PAGE) {
-                Some(last) => after = Some(last.address.clone()),
-                None => return counted,
+            match page.last() {
+                Some(last) if page.len() == PAGE => after = Some(last.address.clone()),
+                _ => return counted,
             }
         }
     }

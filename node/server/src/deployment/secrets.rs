@@ -52,7 +52,8 @@ fn survey(scripts: &Scripts) -> Result<(Vec<String>, bool), GatewayError> {
         .entries
         .iter()
         .filter_map(|entry| Project::of(entry, &scripts.files).ok()?);
-    let (projects, mut readable) = (Vec::from_iter(projects), Vec::new());
+    let projects = Vec::from_iter(projects);
+    let mut readable = Vec::new();
     let required = || projects.iter().flat_map(|project| &project.required);
     for (name, kind) in required() {
         let Some(value) = given.get(name) else {

@@ -46,12 +46,14 @@ impl Deployment {
     /// If the worker was never deployed and has no running instances, or a shard cannot be read.
     pub async fn versions(&self, name: &Address) -> Result<Vec<VersionView>, GatewayError> {
         let counted = self.count(name, Instant::now() + COUNT_WITHIN).await;
-        let (current, system) = (self.gateway.serving(name).await?, self.gateway.system());
+        let current = self.gateway.serving(name).await?;
+        let system = self.gateway.system();
         // Semantics versions 1 and 2 did not record deploys, and child workers have none.
         let in_use = counted.by_program.keys().copied().chain(current);
         let installed = in_use.filter_map(|id| Some((id, system.programs.get(&id)?.installed_ms)));
         let installed: Vec<(ProgramId, u64)> = installed.collect();
-        let (mut versions, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut versions = Vec::new();
+        let mut seen = BTreeSet::new();
         for (id, deployed_ms) in self.deploys(name).await?.into_iter().chain(installed) {
             let running = counted.by_program.get(&id).copied().unwrap_or(0);
             let is_removed = !versions.is_empty() && !system.programs.contains_key(&id);
@@ -81,7 +83,8 @@ impl Deployment {
     /// # Errors
     /// If no version or several match. Programs of other namespaces never match.
     pub async fn version(&self, name: &Address, hash: &str) -> Result<Arc<Program>, GatewayError> {
-        let (system, prefix) = (self.gateway.system(), hash.to_ascii_lowercase());
+        let system = self.gateway.system();
+        let prefix = hash.to_ascii_lowercase();
         let mut found = Vec::new();
         let is_long_enough = prefix.len() >= 6;
         for id in system

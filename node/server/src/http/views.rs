@@ -80,6 +80,8 @@ pub fn instance(
         children: Vec::new(),
         undos: Vec::new(),
         waits: Vec::new(),
+        can_continue: None,
+        is_worker_paused: false,
     })
 }
 
@@ -93,6 +95,8 @@ pub(super) fn add_relations(view: &mut InstanceView, mut relations: Relations) {
     view.parent = relations.parent.map(|parent| parent.to_string());
     view.children = relations.children.iter().map(ToString::to_string).collect();
     view.undos = relations.undos;
+    view.can_continue = relations.resume.can_continue;
+    view.is_worker_paused = relations.resume.is_worker_paused;
     view.waits = relations.waits.into_iter().map(wait).collect();
     for call in &mut view.calls {
         call.request = relations.requests.remove(&call.id);

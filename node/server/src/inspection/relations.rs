@@ -10,7 +10,7 @@ use vm::Semantics;
 use vm::UnresolvedKind;
 
 use super::Inspection;
-use crate::gateway::queries::Links;
+use crate::gateway::queries::{Links, Resumable};
 use crate::gateway::{Consistency, GatewayError};
 
 /// The parent, children, open waits and requests of an instance.
@@ -26,6 +26,8 @@ pub struct Relations {
     pub waits: Vec<vm::WaitSummary>,
     /// The request of each open service call, by the call's public id.
     pub requests: BTreeMap<String, api::JsonText>,
+    /// The facts that decide whether it can be resumed.
+    pub resume: cluster::query::ResumeFacts,
 }
 
 impl Inspection {
@@ -55,6 +57,13 @@ impl Inspection {
             children: self.children(&view.address).await,
             ..Relations::default()
         };
+        if self.gateway.supports(Semantics::reports_resumability) {
+            let query = Resumable(view.address.clone());
+            relations.resume = self
+                .gateway
+                .query_shard(shard, query, Consistency::Local)
+                .await?;
+        }
         let snapshot = view
             .snapshot
             .as_ref()

@@ -217,7 +217,8 @@ fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<St
     let replaced = response.replaced.iter().filter(|before| own(&before.name));
     let mut notes = Vec::new();
     for before in replaced {
-        let (name, file) = (&before.name, &before.file);
+        let name = &before.name;
+        let file = &before.file;
         if let Some(project) = &before.project {
             notes.push(format!("{name} of the project {project} was replaced; rename one of them, or use another namespace, to keep both"));
         } else if !is_same_file(file, &deployed.file) {
@@ -253,7 +254,9 @@ fn older(older: &OutdatedInstancesView, response: &DeployResponse) -> Option<Str
         Some("workflow") => ", except at an `upgrade()`",
         _ => "",
     };
-    let (name, file, count) = (&older.name, &older.file, older.instances);
+    let name = &older.name;
+    let file = &older.file;
+    let count = older.instances;
     let more = if older.is_more { "at least " } else { "" };
     let (instances, stay) = match count {
         1 => ("instance", "stays"),

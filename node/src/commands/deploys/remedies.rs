@@ -47,7 +47,8 @@ pub(super) fn accepting(arguments: &[String], worker: &str, risks: &[&str]) -> S
             );
         }
     }
-    let (mut rest, mut risks) = (arguments[1..].iter(), risks.to_vec());
+    let mut rest = arguments[1..].iter();
+    let mut risks = risks.to_vec();
     while let Some(argument) = rest.next() {
         let (flag, value) = argument
             .split_once('=')

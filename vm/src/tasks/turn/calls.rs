@@ -176,7 +176,8 @@ impl<'p> Scheduler<'_, 'p> {
         call.timer = timeout_ms.map(|timeout_ms| self.set_timer(timeout_ms));
         let is_deduplicated = self.call_id(&earlier).is_retried();
         call.retries.take_if(|_| !is_deduplicated);
-        (call.number, call.to) = (earlier.number, earlier.to);
+        call.number = earlier.number;
+        call.to = earlier.to;
         self.changes.table.calls[at] = call;
         if is_deduplicated {
             self.resend(at, message)?;
@@ -254,7 +255,8 @@ impl<'p> Scheduler<'_, 'p> {
         config: Value<'p>,
         options: Value<'p>,
     ) -> Completion<'p> {
-        let (program, identity) = (self.setting.program, &self.setting.core.identity);
+        let program = self.setting.program;
+        let identity = &self.setting.core.identity;
         let definition = match worker {
             Value::Frozen(Data::Address(address)) if address.key.is_none() => {
                 program.worker(&address.name)
@@ -262,21 +264,20 @@ impl<'p> Scheduler<'_, 'p> {
             _ => None,
         };
         let Some(definition) = definition.filter(|definition| !definition.options.reactive) else {
-            return Err(self.bad_argument(
-                "spawn",
-                "a worker that `act` has returned in this program",
-                &worker,
-            ));
+            let expected = if self.uses_workflow_terms() {
+                "a workflow of this program"
+            } else {
+                "a worker that `act` has returned in this program"
+            };
+            return Err(self.bad_argument("spawn", expected, &worker));
         };
         let (options, recorded) = self.request_options(
             "spawn",
             options,
             &["watch", "result", "timeout", "otherwise"],
         )?;
-        let (watch, is_awaited) = (
-            self.flag(&options, "watch")?,
-            self.flag(&options, "result")?,
-        );
+        let watch = self.flag(&options, "watch")?;
+        let is_awaited = self.flag(&options, "result")?;
         let timeout_ms = self.timeout(&options)?;
         if (watch && is_awaited) || (timeout_ms.is_some() && !is_awaited) {
             let message = "`spawn` takes either `watch`, or `result` with an optional `timeout`";
@@ -323,10 +324,12 @@ impl<'p> Scheduler<'_, 'p> {
         let key = child_key(&self.setting.core.identity.run, self.changes.spawns);
         let child = Address::keyed(worker, key);
         self.changes.spawns += 1;
-        let (mut call, mut timeout_ms) = (None, None);
+        let mut call = None;
+        let mut timeout_ms = None;
         if let Some((otherwise, timeout)) = result {
             self.check_wait_count()?;
-            let (number, to) = (self.next_call(), Target::Address(child.clone()));
+            let number = self.next_call();
+            let to = Target::Address(child.clone());
             let terms = [otherwise, Slot::Undefined, Slot::Undefined];
             let new = Call {
                 is_child: true,
@@ -335,7 +338,8 @@ impl<'p> Scheduler<'_, 'p> {
             if let Some(repeat) = prepared.repeat {
                 return self.repeat_call(new, repeat, config, timeout);
             }
-            (call, timeout_ms) = (Some(new), timeout);
+            call = Some(new);
+            timeout_ms = timeout;
         } else if prepared.is_recorded {
             let number = self.next_call();
             if let Some(Repeat::Answered(earlier)) = prepared.repeat {

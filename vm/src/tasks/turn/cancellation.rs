@@ -123,7 +123,8 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the calls that may be suspended within a scope. It forgets those of them that have ended, so that
     /// the scopes of a recursion do not each examine all the calls inside them.
     fn calls_to_examine(&mut self, scope: Option<HeapId>) -> Vec<HeapId> {
-        let (machine, changes) = (&*self.machine, &mut *self.changes);
+        let machine = &*self.machine;
+        let changes = &mut *self.changes;
         let calls = &mut changes.table.suspended;
         let is_generator = |call: &HeapId| machine.node(*call).class == Class::AsyncGenerator;
         // A generator works for whichever scope asks it. Any other call is younger than its scope.
@@ -135,8 +136,11 @@ impl<'p> Scheduler<'_, 'p> {
         }) else {
             return calls.clone();
         };
-        let (mut younger, mut kept, mut earlier) = (Vec::new(), 0, changes.earlier_calls);
-        let (first, all) = (scope.index(), calls.as_mut_slice());
+        let mut younger = Vec::new();
+        let mut kept = 0;
+        let mut earlier = changes.earlier_calls;
+        let first = scope.index();
+        let all = calls.as_mut_slice();
         for at in 0..all.len() {
             let call = all[at];
             if call.index() > first {

@@ -6,8 +6,9 @@
 
 use std::collections::VecDeque;
 
+use super::legacy::division;
 use super::turn_budget::TurnBudget;
-use super::{Abort, Scheduler, Setting, Step, legacy_division};
+use super::{Abort, Scheduler, Setting, Step};
 use crate::protocol::{End, Input, reserved};
 use crate::tasks::table::Timer;
 use js::codes;
@@ -125,7 +126,7 @@ impl Backlog {
     /// Returns the limits of the turn, if they are not those of its context.
     pub(super) fn limits(&self, setting: &Setting<'_>) -> Option<Limits> {
         let is_raised = self.budget.is_granted() && !setting.context.semantics.divides_all_turns();
-        is_raised.then(|| legacy_division::raised(setting.context.limits, self.has_streamed))
+        is_raised.then(|| division::raised(setting.context.limits, self.has_streamed))
     }
 }
 
@@ -311,7 +312,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     #[inline]
     fn has_exceeded_limits(&self, is_halved: bool) -> bool {
-        self.has_exceeded(|limit| legacy_division::share(limit, is_halved))
+        self.has_exceeded(|limit| division::share(limit, is_halved))
     }
 
     fn has_exceeded_extension(&self) -> bool {

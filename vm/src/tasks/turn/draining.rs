@@ -49,7 +49,8 @@ impl Scheduler<'_, '_> {
         self.cancel_timer(self.changes.table.calls[at].timer);
         let timer = self.set_timer(time_ms);
         let call = &mut self.changes.table.calls[at];
-        (call.timer, call.retries) = (Some(timer), None);
+        call.timer = Some(timer);
+        call.retries = None;
     }
 
     /// Lets the cancellation of a scope wait for a call. Returns false if the call must be withdrawn instead.

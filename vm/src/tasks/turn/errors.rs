@@ -22,7 +22,8 @@ impl<'p> Scheduler<'_, 'p> {
         name: impl Into<Text>,
         value: &Data,
     ) -> Result<(), Trap> {
-        let (name, value) = (name.into(), self.machine.thaw(value)?);
+        let name = name.into();
+        let value = self.machine.thaw(value)?;
         let is_enumerable = name != *"name" && name != *"message";
         self.machine.insert(
             error,

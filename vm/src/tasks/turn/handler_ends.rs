@@ -34,7 +34,8 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn keep_message(&mut self, scope: HeapId, sender: Option<Address>, body: Data) {
         let context = self.setting.context;
         if context.semantics.reports_failures() {
-            let (id, cause) = (context.input.unwrap_or_default(), self.message_cause());
+            let id = context.input.unwrap_or_default();
+            let cause = self.message_cause();
             let message = FailedMessage {
                 id,
                 cause,

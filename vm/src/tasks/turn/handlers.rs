@@ -236,12 +236,27 @@ impl<'p> Scheduler<'_, 'p> {
         self.machine.text(names.as_str())
     }
 
+    /// Returns whether the texts of errors speak of workflows and methods.
+    pub(super) fn uses_workflow_terms(&self) -> bool {
+        self.edition().has_workflows() && self.machine.semantics.uses_workflow_terms()
+    }
+
     fn no_handler(&mut self, class: &ClassOptions, name: Option<&Text>) -> Result<Value<'p>, Trap> {
         let worker = &self.setting.definition.name;
         let name = name.map(|name| name.slice(0, 100).to_string());
+        let term = if self.uses_workflow_terms() {
+            "method"
+        } else {
+            "handler"
+        };
         let problem = match &name {
-            Some(name) => format!("`{worker}` has no handler `{name}`"),
-            None => format!("a message to `{worker}` needs a `type` that names a handler"),
+            Some(name)
+                if name == crate::protocol::reserved::START && self.uses_workflow_terms() =>
+            {
+                format!("`{worker}` is an actor, so it cannot be started")
+            }
+            Some(name) => format!("`{worker}` has no {term} `{name}`"),
+            None => format!("a message to `{worker}` needs a `type` that names a {term}"),
         };
         let guess = name
             .as_deref()
@@ -252,7 +267,7 @@ impl<'p> Scheduler<'_, 'p> {
         let known = if class.handlers.is_empty() {
             "it has no public methods".to_owned()
         } else {
-            format!("its handlers are `{}`", class.handlers.join("`, `"))
+            format!("its {term}s are `{}`", class.handlers.join("`, `"))
         };
         let error = self.coded(
             codes::NO_HANDLER.code,
@@ -328,7 +343,9 @@ impl<'p> Scheduler<'_, 'p> {
             };
             outcome = settled;
         }
-        if let Some((sender, body)) = message.filter(|_| self.changes.methods.keeps_changes) {
+        if let Some((sender, body)) = message
+            && self.changes.methods.keeps_changes
+        {
             self.keep_message(scope, sender, body);
         }
         self.answer(&name, scope, caller, outcome)

@@ -221,7 +221,8 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// The own outbox of an instance without a parent becomes [`Target::Outbox`].
     pub(super) fn target(&mut self, name: &str, value: &Value<'p>) -> Result<Target, Trap> {
-        let (address, core) = (self.address(name, value)?, self.setting.core);
+        let address = self.address(name, value)?;
+        let core = self.setting.core;
         Ok(
             if core.outbox.is_none() && is_outbox_of(&address, &core.identity.address) {
                 Target::Outbox

@@ -14,7 +14,7 @@ mod handler_ends;
 mod handlers;
 mod host;
 mod keys;
-mod legacy_division;
+mod legacy;
 mod messages;
 mod methods;
 mod module_timers;
@@ -31,7 +31,6 @@ mod scheduler;
 mod searches;
 mod spans;
 mod states;
-mod steps;
 mod streams;
 mod timeouts;
 mod timers;
@@ -376,7 +375,8 @@ fn run_once(
     let memory = program.pool.take();
     let (result, used) = {
         let code = program.code();
-        let (limits, semantics) = (raised.as_ref().unwrap_or(context.limits), context.semantics);
+        let limits = raised.as_ref().unwrap_or(context.limits);
+        let semantics = context.semantics;
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
         machine.load_image(setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image));
         let end = match drive(&mut machine, &host, input) {
@@ -400,7 +400,8 @@ fn run_once(
         (result, used)
     };
     program.pool.give_back(memory);
-    let (lines, changes) = (host.finish(), changes.get_mut());
+    let lines = host.finish();
+    let changes = changes.get_mut();
     let mut turn = match result {
         Ok(committed) => store((program, definition), core, tasks, committed, changes),
         Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
@@ -657,7 +658,8 @@ fn too_large(setting: &Setting<'_>, image: &Image, root: HeapId, table: &mut Tab
     } = *setting.context;
     let mut error = ScriptError::limit(Limit::StateBytes, limits, semantics);
     if semantics.names_largest_value() {
-        let (heap, instance) = ((setting.program, image), setting.class.map(|_| root));
+        let heap = (setting.program, image);
+        let instance = setting.class.map(|_| root);
         let roots: Vec<HeapId> = table
             .roots()
             .into_iter()
@@ -690,7 +692,8 @@ fn store(
             matches!(effect, Effect::SetTimer { .. } | Effect::Subscribe { .. })
         });
     }
-    let (mut causes, mut senders) = (smallvec::SmallVec::new(), Vec::new());
+    let mut causes = smallvec::SmallVec::new();
+    let mut senders = Vec::new();
     for (at, label) in changes.labels.drain(..) {
         let effect = at as u32;
         causes.extend(label.cause.map(|cause| (effect, cause)));
@@ -703,7 +706,9 @@ fn store(
     let table = (!changes.table.is_empty()).then(|| Arc::new(mem::take(&mut changes.table)));
     let tasks = match tasks {
         Some(tasks) => {
-            (tasks.image, tasks.root, tasks.table) = (image, root, table);
+            tasks.image = image;
+            tasks.root = root;
+            tasks.table = table;
             tasks
         }
         none => none.insert(Box::new(Tasks {
@@ -721,7 +726,9 @@ fn store(
             changes.has_finished_handler || changes.backlog.as_ref().is_some_and(|it| it.is_resumed)
         }
     };
-    (core.spawns, core.timers, core.calls) = (changes.spawns, changes.timers, changes.calls);
+    core.spawns = changes.spawns;
+    core.timers = changes.timers;
+    core.calls = changes.calls;
     if let Some(unresolved) = changes.unresolved.take() {
         core.sagas.get_or_insert_default().unresolved = unresolved;
         core.sagas.take_if(|sagas| sagas.unresolved.is_empty());

@@ -1,4 +1,4 @@
-//! The operations on which `runtime/api` builds edition 3. Its `natives.d.ts` describes each of them.
+//! The operations on which `vm/runtime/api` builds edition 3. Its `natives.d.ts` describes each of them.
 
 use super::Scheduler;
 
@@ -219,7 +219,8 @@ impl<'p> Scheduler<'_, 'p> {
         if self.is_drawn(word, false) {
             return Ok(true.into());
         }
-        let (mut is_known, mut length) = (false, 0);
+        let mut is_known = false;
+        let mut length = 0;
         let stored = self.setting.tasks.into_iter();
         let stored = stored.flat_map(|tasks| tasks.image.nodes().chain(&tasks.base.nodes));
         stored.for_each(|node: &HeapNode| {

@@ -43,7 +43,8 @@ impl HolderSearch {
             }
             own
         });
-        let (mut unknown, mut next) = (Vec::new(), scope);
+        let mut unknown = Vec::new();
+        let mut next = scope;
         while let Some(id) = next.filter(|id| !self.known.contains_key(&id.index())) {
             unknown.push(id.index());
             let parent = scheduler.machine.node(id).slot(scope::PARENT).as_node();
@@ -119,7 +120,8 @@ impl Scheduler<'_, '_> {
                 requests.filter(|sent| !doubted.contains(&sent.key) && !self.is_needed(sent));
             return unneeded.collect();
         }
-        let (mut search, mut unneeded) = (HolderSearch::default(), Vec::new());
+        let mut search = HolderSearch::default();
+        let mut unneeded = Vec::new();
         for id in self.ledger().requests.ids(SentRequest::UNCHECKED, Tag::SET) {
             let sent = &self.ledger().requests[id];
             let holders = search.holders_of(self, sent.scope);
@@ -145,7 +147,8 @@ impl Scheduler<'_, '_> {
         } else {
             self.unneeded_requests(&doubted)
         };
-        let (mut dropped, mut bypassed) = (BTreeSet::new(), Vec::new());
+        let mut dropped = BTreeSet::new();
+        let mut bypassed = Vec::new();
         for sent in unneeded {
             dropped.insert(sent.key);
             if sent.is_bypassed && sent.outcome == RequestOutcome::Succeeded {

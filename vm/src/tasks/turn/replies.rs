@@ -111,7 +111,9 @@ impl<'p> Scheduler<'_, 'p> {
         let has_undo = !matches!(end, Data::Error(_))
             && self.undoing_step(self.scope_of(child.promise)).is_some();
         self.close_request(&child, end, false);
-        if let Some(detail) = child_not_undone(end).filter(|_| !has_undo) {
+        if let Some(detail) = child_not_undone(end)
+            && !has_undo
+        {
             let detail = format!("the child {} {detail}", child.target_name());
             self.report(Unresolved::new(
                 UnresolvedKind::NotUndone,
@@ -166,7 +168,8 @@ impl<'p> Scheduler<'_, 'p> {
         }
         // The host has ended the request, so the next attempt is the first of a new one.
         if let Some(request) = &mut self.changes.table.calls[at].request {
-            (request.options.attempt, request.options.may_repeat) = (0, true);
+            request.options.attempt = 0;
+            request.options.may_repeat = true;
         }
         Ok(true)
     }
@@ -185,7 +188,8 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(false);
         };
         let delay_ms = retries.policy.backoff.delay_ms(retries.attempts);
-        let (unless, timer) = (self.term(call.promise, wait::DETAIL), call.timer);
+        let unless = self.term(call.promise, wait::DETAIL);
+        let timer = call.timer;
         if !unless.is_undefined() && self.test(unless, &[error])? {
             return Ok(false);
         }
@@ -207,7 +211,8 @@ impl<'p> Scheduler<'_, 'p> {
             && id.aborts_attempts()
             && request.options.backoff == Some(NEVER)
         {
-            (request.options.attempt, request.options.may_repeat) = (0, true);
+            request.options.attempt = 0;
+            request.options.may_repeat = true;
             self.changes.effects.push(Effect::Send {
                 to: call.to.clone(),
                 message: Data::Null,
@@ -230,7 +235,8 @@ impl<'p> Scheduler<'_, 'p> {
             if let Some(request) = &mut call.request {
                 request.options.attempt = request.options.attempt.saturating_add(1);
             }
-            let (message, timeout_ms) = (retries.message.clone(), retries.timeout_ms);
+            let message = retries.message.clone();
+            let timeout_ms = retries.timeout_ms;
             self.resend(at, message)?;
             self.changes.table.calls[at].timer = Some(self.set_timer(timeout_ms));
             return Ok(());

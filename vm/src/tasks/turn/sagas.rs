@@ -105,7 +105,8 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Sagas are in the order of their scopes, unless a migration has renumbered those.
     fn find_saga(&self, scope: Option<HeapId>) -> Option<usize> {
-        let (sagas, scope) = (&self.changes.table.sagas, scope?);
+        let sagas = &self.changes.table.sagas;
+        let scope = scope?;
         let found = sagas.binary_search_by_key(&scope.index(), |saga| saga.scope.index());
         (found.ok()).or_else(|| sagas.iter().rposition(|saga| saga.scope == scope))
     }
@@ -160,7 +161,8 @@ impl<'p> Scheduler<'_, 'p> {
         let (Target::Address(to), false) = (to, self.changes.table.sagas.is_empty()) else {
             return Ok(());
         };
-        let (scope, target) = (self.machine.state.scope, to.to_string());
+        let scope = self.machine.state.scope;
+        let target = to.to_string();
         if is_read(&target, message) {
             return Ok(());
         }
@@ -168,7 +170,8 @@ impl<'p> Scheduler<'_, 'p> {
         if !self.is_counted_by_saga(&target) {
             return Ok(());
         }
-        let (mut targets, mut in_doubt) = (0, 0);
+        let mut targets = 0;
+        let mut in_doubt = 0;
         if let Some(at) = self.saga_of(scope)
             && !key.is_some_and(|key| key.repeats_step)
         {
@@ -287,7 +290,8 @@ impl<'p> Scheduler<'_, 'p> {
         let Some(undo) = saga.undos.pop() else {
             return Value::Undefined;
         };
-        (saga.last_undo, saga.last_undo_call) = (Some(undo.at), undo.next_call);
+        saga.last_undo = Some(undo.at);
+        saga.last_undo_call = undo.next_call;
         for id in saga.targets.ids(SagaTarget::COUNTING, Tag::SET) {
             saga.targets[id].counts_running_undo = false;
         }

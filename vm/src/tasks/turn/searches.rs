@@ -40,7 +40,8 @@ impl Scheduler<'_, '_> {
             nodes.first_created(),
         );
         created.cover(nodes, nodes.first_created(), nodes.next_index());
-        let (mut scopes, mut next) = (vec![scope], 0);
+        let mut scopes = vec![scope];
+        let mut next = 0;
         while let Some(&parent) = scopes.get(next).filter(|_| scopes.len() <= count_max) {
             let children = stored.children(parent).chain(created.children(parent));
             scopes.extend(children.take(count_max + 1 - scopes.len()));

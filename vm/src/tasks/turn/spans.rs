@@ -192,7 +192,8 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         let attempts = &self.changes.table.attempts;
         let attempt = scope.and_then(|scope| attempts.iter().rfind(|it| it.scope == scope));
         if let Some(attempt) = attempt.filter(|it| it.policy.is_some()) {
-            let (scope, number) = (attempt.scope, attempt.failures + 1);
+            let scope = attempt.scope;
+            let number = attempt.failures + 1;
             self.begin_span(scope, || Operation::Try(number));
         }
     }
@@ -400,10 +401,8 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     /// Returns the start of the source text of a function in the script's own files, on one line.
     fn source_of(&self, function: &Value<'p>) -> Option<String> {
         let closure = self.machine.node_of(function, Class::Closure)?;
-        let (code, index) = (
-            self.machine.code,
-            FunctionIndex(self.machine.node(closure).word),
-        );
+        let code = self.machine.code;
+        let index = FunctionIndex(self.machine.node(closure).word);
         code.details(index)
             .filter(|details| details.origin == FileOrigin::Script)?;
         let text = self

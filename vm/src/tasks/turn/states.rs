@@ -191,7 +191,8 @@ impl<'p> Scheduler<'_, 'p> {
         let Some(inheritance) = self.changes.inheritance.as_deref_mut() else {
             return Ok(initial.object);
         };
-        let (machine, program) = (&mut *self.machine, self.setting.program);
+        let machine = &mut *self.machine;
+        let program = self.setting.program;
         if let Some(details) = inheritance.details.take() {
             let carried = Carried::decode(&details, program)
                 .ok_or_else(|| refusal("its encoding is damaged"))?;
@@ -216,7 +217,9 @@ impl<'p> Scheduler<'_, 'p> {
         let mut value = match root {
             Some(root) => {
                 let missing = objects.first_missing(machine, root, initial.object);
-                if let Some(missing) = missing.filter(|_| migrate.is_none()) {
+                if let Some(missing) = missing
+                    && migrate.is_none()
+                {
                     return Err(refusal_for(missing));
                 }
                 objects
@@ -242,7 +245,7 @@ impl<'p> Scheduler<'_, 'p> {
         {
             return Ok(source);
         }
-        objects.merge(machine, (root, source), initial.object)?;
+        objects.merge(machine, root, source, initial.object)?;
         Ok(initial.object)
     }
 }

@@ -1,6 +1,7 @@
 //! [`TurnBudget`]: the number of turns after which jobs that keep causing others count as an endless loop.
 
-use super::{Setting, legacy_division};
+use super::Setting;
+use super::legacy::division;
 use crate::protocol::Input;
 
 /// The number of turns that jobs get without earning any.
@@ -45,7 +46,7 @@ impl TurnBudget {
             has_streamed || semantics.divides_turns() && (has_large_state || is_large_reply(input));
         let (granted, earned) = if semantics.divides_all_turns() {
             (TURNS_MIN, has_large_data && !is_message)
-        } else if !is_message && legacy_division::divides(setting, has_large_data) {
+        } else if !is_message && division::divides(setting, has_large_data) {
             (TURNS_MAX, false)
         } else {
             (0, false)

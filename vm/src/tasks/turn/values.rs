@@ -28,10 +28,8 @@ impl<'p> Scheduler<'_, 'p> {
     /// Copies a request to `Http`. One accent doubles the size of a string, but not that of the body that is sent.
     fn http_request(&mut self, value: &Value<'p>) -> Result<Data, Trap> {
         let message = self.freeze_for(Some("Http"), value)?;
-        let (bytes, bytes_max) = (
-            message.shape().byte_count,
-            self.machine.limits.message_bytes,
-        );
+        let bytes = message.shape().byte_count;
+        let bytes_max = self.machine.limits.message_bytes;
         if u64::from(bytes) > bytes_max && self.machine.semantics.measures_requests_in_utf8() {
             let sent_bytes = message.encode_compact().len();
             if sent_bytes as u64 <= bytes_max {

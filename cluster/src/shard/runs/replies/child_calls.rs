@@ -57,7 +57,7 @@ impl Workers {
         self.routing.records.take_caller(record.slot)?;
         record.watcher = None;
         self.cache.put(handle, instance);
-        self.cancel(&message.to, (message.stamp, message.from))
+        self.cancel(&message.to, message.stamp, message.from)
     }
 }
 

@@ -79,7 +79,8 @@ impl Workers {
         let Some((call, options)) = request.retried_call() else {
             return Ok(());
         };
-        let (due_ms, final_ms) = (request.expires_ms, request.final_expiry_ms());
+        let due_ms = request.expires_ms;
+        let final_ms = request.final_expiry_ms();
         // Without a timeout, one lost message would hold the call for a day.
         let gives_up = is_default_deadline(final_ms, &request.message.stamp, options.attempts)
             && (request.has_attempts_left() || call.aborts_attempts());

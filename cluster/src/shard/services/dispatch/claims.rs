@@ -66,11 +66,13 @@ impl Workers {
         service: &Address,
         stored: Option<&RequestRecord>,
     ) -> Result<(), ShardError> {
-        let (dispatchers, routing) = (&mut self.dispatchers, &mut self.routing);
+        let dispatchers = &mut self.dispatchers;
+        let routing = &mut self.routing;
         let Some(dispatcher) = dispatchers.all.get_mut(service) else {
             return Ok(());
         };
-        let (turns, limits) = (&mut dispatchers.turns, &dispatchers.gates.records);
+        let turns = &mut dispatchers.turns;
+        let limits = &dispatchers.gates.records;
         while let Some(tickets) = &mut dispatcher.tickets
             && let Some((number, ticket)) =
                 tickets.open_next(&mut *routing.records.store, turns, &mut dispatcher.record)
@@ -92,7 +94,8 @@ impl Workers {
                 request: ticket.id,
                 number,
             };
-            let (cause, caller) = (request.message.stamp.clone(), ticket.caller);
+            let cause = request.message.stamp.clone();
+            let caller = ticket.caller;
             routing.send_permit(&cause, &target, id, PermitStep::Ask(caller))?;
             dispatchers.claims.get_or_insert_with(&ticket.id, || Claim {
                 cause,

@@ -11,10 +11,10 @@ use vm::Semantics;
 
 use super::ShardError;
 use super::deliveries::Deliveries;
+use super::fair_queue::Turns;
 use super::gates::Gates;
 use super::hosts::HostQueues;
 use super::tickets::{Tickets, ticket_for};
-use super::turns::Turns;
 use crate::builtin::BuiltIn;
 use crate::entries::action::Action;
 use crate::entries::dispatch::is_long_request;
@@ -64,12 +64,14 @@ impl Dispatchers {
         store: &dyn StateRead,
         semantics: Semantics,
     ) -> Result<Dispatchers, ShardError> {
-        let (mut all, mut turns) = (BTreeMap::new(), Table::load(store, keys::TURNS)?);
+        let mut all = BTreeMap::new();
+        let mut turns = Table::load(store, keys::TURNS)?;
         for (key, bytes) in crate::shard::scan_all(store, keys::DISPATCHER)? {
             let mut dispatcher = Dispatcher::new(decode(&key, &bytes)?, false);
             if takes_turns(&dispatcher.record.service, semantics) {
                 let tickets = Tickets::load(store, &mut turns, dispatcher.record.slot)?;
-                (dispatcher.window, dispatcher.tickets) = (tickets.window(), Some(tickets));
+                dispatcher.window = tickets.window();
+                dispatcher.tickets = Some(tickets);
             } else {
                 dispatcher.fill(store, None)?;
             }
@@ -180,7 +182,8 @@ impl Dispatcher {
         records: &Records,
         deliveries: &Deliveries,
     ) -> Result<Vec<Action>, ShardError> {
-        let (store, slot) = (&*records.store, self.record.slot);
+        let store = &*records.store;
+        let slot = self.record.slot;
         let from = keys::requests(slot, keys::RequestSection::Timed);
         let until = keys::requests_end(slot, keys::RequestSection::Timed);
         let mut actions = Vec::new();
@@ -305,10 +308,8 @@ impl Workers {
         if !self.dispatchers.all.contains_key(service) {
             self.routing.records.meta.slots += 1;
         }
-        let (slot, capacity) = (
-            self.routing.records.meta.slots,
-            self.routing.records.limits.service_window,
-        );
+        let slot = self.routing.records.meta.slots;
+        let capacity = self.routing.records.limits.service_window;
         let has_tickets = takes_turns(service, self.routing.records.semantics);
         let create = || {
             let record = DispatcherRecord {
@@ -339,16 +340,14 @@ impl Workers {
             fresh.fill(&*records.store, None)?;
             let slot = fresh.record.slot;
             let mut tickets = Tickets::new(slot);
-            let (from, until) = (
-                keys::request_ready(slot, 0),
-                keys::request_ready(slot, u64::MAX),
-            );
+            let from = keys::request_ready(slot, 0);
+            let until = keys::request_ready(slot, u64::MAX);
             for (key, bytes) in crate::shard::scan_range(&*records.store, from, &until)? {
                 let Some(request) = records.open_request(decode(&key, &bytes)?)? else {
                     continue;
                 };
-                let (number, is_open) =
-                    (request.number, fresh.window.contains_key(&request.number));
+                let number = request.number;
+                let is_open = fresh.window.contains_key(&request.number);
                 let ticket = Ticket {
                     is_open,
                     ..ticket_for(&request.message)

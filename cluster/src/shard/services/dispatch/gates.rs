@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use transport::{Address, Stamp};
 
-use super::turns::{TurnQueue, Turns};
+use super::fair_queue::{TurnQueue, Turns};
 use crate::hash;
 use crate::invariants::{Violation, require};
 use crate::keys;
@@ -38,7 +38,7 @@ impl Gates {
         let permits: Table<(Address, PermitId), Permit> = Table::load(store, keys::PERMITS)?;
         let mut waiting = BTreeMap::new();
         for ((target, id), permit) in permits.iter().filter(|(_, it)| !it.is_granted) {
-            enqueue(&mut waiting, turns, (target, *id), permit);
+            enqueue(&mut waiting, turns, target, *id, permit);
         }
         Ok(Gates {
             records: Table::load(store, keys::GATES)?,
@@ -88,11 +88,13 @@ impl Gates {
             .get(target)?
             .due_ms()
             .filter(|due_ms| *due_ms <= now_ms)?;
-        let (record, waiting) = (self.records.get_mut(target)?, self.waiting.get_mut(target)?);
+        let record = self.records.get_mut(target)?;
+        let waiting = self.waiting.get_mut(target)?;
         let id = waiting
             .ids
             .remove(&waiting.queue.pop(turns, &mut record.next)?)?;
-        (record.active, record.waiting) = (record.active + 1, record.waiting - 1);
+        record.active += 1;
+        record.waiting -= 1;
         if let Some(rate) = record.limit.rate {
             let interval_us = rate.interval_us();
             let earliest_us = micros(now_ms.saturating_sub(RATE_CATCH_UP_MS));
@@ -120,7 +122,8 @@ fn micros(ms: u64) -> u64 {
 fn enqueue(
     all: &mut BTreeMap<Address, Waiting>,
     turns: &mut Turns,
-    (target, id): (&Address, PermitId),
+    target: &Address,
+    id: PermitId,
     permit: &Permit,
 ) {
     let waiting = all.entry(target.clone()).or_insert_with(|| Waiting {
@@ -190,8 +193,10 @@ impl Workers {
         caller: Caller,
         position: Option<u64>,
     ) -> Result<(), ShardError> {
-        let (gates, turns) = (&mut self.dispatchers.gates, &mut self.dispatchers.turns);
-        let (target, key) = (&ask.target, (ask.target.clone(), ask.id));
+        let gates = &mut self.dispatchers.gates;
+        let turns = &mut self.dispatchers.turns;
+        let target = &ask.target;
+        let key = (ask.target.clone(), ask.id);
         let is_granted = gates.permits.get(&key).map(|permit| permit.is_granted);
         let record = match (gates.records.get_mut(target), is_granted) {
             (Some(record), None) => record,
@@ -212,8 +217,9 @@ impl Workers {
             number: position.unwrap_or(record.next),
             is_granted: false,
         };
-        (record.next, record.waiting) = (record.next + 1, record.waiting + 1);
-        enqueue(&mut gates.waiting, turns, (target, ask.id), &permit);
+        record.next += 1;
+        record.waiting += 1;
+        enqueue(&mut gates.waiting, turns, target, ask.id, &permit);
         gates.permits.get_or_insert_with(&key, || permit);
         self.grant_permits(target)
     }
@@ -224,7 +230,8 @@ impl Workers {
         target: &Address,
         id: PermitId,
     ) -> Result<(), ShardError> {
-        let (gates, turns) = (&mut self.dispatchers.gates, &mut self.dispatchers.turns);
+        let gates = &mut self.dispatchers.gates;
+        let turns = &mut self.dispatchers.turns;
         let key = (target.clone(), id);
         let (Some(permit), Some(record)) = (gates.permits.get(&key), gates.records.get_mut(target))
         else {
@@ -243,7 +250,8 @@ impl Workers {
 
     /// Grants the permits that a limit allows, and sets a timer if its rate holds back the next one.
     pub(crate) fn grant_permits(&mut self, target: &Address) -> Result<(), ShardError> {
-        let (gates, turns) = (&mut self.dispatchers.gates, &mut self.dispatchers.turns);
+        let gates = &mut self.dispatchers.gates;
+        let turns = &mut self.dispatchers.turns;
         let now_ms = self.routing.records.now_ms;
         while let Some((id, cause)) = gates.grant_next(turns, target, now_ms) {
             self.routing

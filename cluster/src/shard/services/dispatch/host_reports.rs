@@ -54,7 +54,8 @@ impl Workers {
         }
         match (&report.event, request, report.stream) {
             (HostEvent::Request(event), ..) => {
-                let (request, event) = (report.request, event.clone());
+                let request = report.request;
+                let event = event.clone();
                 self.apply_report(&ServiceReport { request, event })
                     .map(Outcome::Wanted)
             }
@@ -74,7 +75,7 @@ impl Workers {
                 Some(request),
                 Some(stream),
             ) => {
-                let outcome = self.forward_chunks(&request, current, (stream, *offset), chunks)?;
+                let outcome = self.forward_chunks(&request, current, stream, *offset, chunks)?;
                 self.mark_accepted(request, *for_ms)?;
                 Ok(outcome)
             }
@@ -87,7 +88,8 @@ impl Workers {
         &mut self,
         request: &RequestRecord,
         current: Option<StreamRecord>,
-        (stream, offset): (u64, u64),
+        stream: u64,
+        offset: u64,
         chunks: &Body,
     ) -> Result<Outcome, ShardError> {
         let message = &request.message;

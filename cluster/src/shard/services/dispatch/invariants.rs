@@ -51,7 +51,8 @@ impl Dispatchers {
 
 impl Dispatcher {
     fn validate(&self, store: &dyn StateRead) -> Result<(), Violation> {
-        let (service, waiting) = (&self.record.service, self.record.waiting);
+        let service = &self.record.service;
+        let waiting = self.record.waiting;
         let stored = store.get(&keys::dispatcher(service))?;
         require!(
             stored == Some(keys::encode_record(&self.record)),
@@ -101,7 +102,8 @@ impl Dispatcher {
         store: &dyn StateRead,
         section: RequestSection,
     ) -> Result<BTreeMap<u64, MessageId>, Violation> {
-        let (service, slot) = (&self.record.service, self.record.slot);
+        let service = &self.record.service;
+        let slot = self.record.slot;
         let until = keys::requests_end(slot, section);
         let mut requests = BTreeMap::new();
         for (key, bytes) in scan_range(store, keys::requests(slot, section), &until)? {

@@ -145,8 +145,11 @@ pub(super) fn is_external(service: &Address) -> bool {
 
 /// Returns the sender whose messages must stay in order. Clients have no ordering.
 pub(super) fn ordered_sender(message: &Message) -> Option<Address> {
-    let sender = message.from.clone();
-    sender.filter(|_| is_external(&message.to))
+    if is_external(&message.to) {
+        message.from.clone()
+    } else {
+        None
+    }
 }
 
 /// Returns whether a message blocks its sender's later ones. A call does not, because the caller itself waits.

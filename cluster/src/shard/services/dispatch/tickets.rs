@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use transport::MessageId;
 
+use super::fair_queue::{Position, TurnQueue, Turns};
 use super::hosts::origin_of;
-use super::turns::{Position, TurnQueue, Turns};
 use crate::builtin::BuiltIn;
 use crate::entries::dispatch::is_long_request;
 use crate::keys::{self, RequestSection, decode, number_of};

@@ -124,7 +124,9 @@ impl Records {
 
     /// Returns the open service calls of a run, if the shard tracks calls.
     pub(crate) fn service_calls(&self, run: Option<&dyn Run>) -> ServiceCalls {
-        let run = run.filter(|_| self.tracks_calls());
+        if !self.tracks_calls() {
+            return ServiceCalls::default();
+        }
         let mut calls = run.map(|run| run.view().requests()).unwrap_or_default();
         calls.retain(|(_, callee)| callee.key.is_none());
         calls

@@ -125,7 +125,9 @@ impl Routing {
         };
         let to = &self.programs.stored(to.clone());
         let is_due_time = *to == sender.address && data.property("schedule").is_some();
-        if let Some(known) = program.interface(to.name()).filter(|_| !is_due_time) {
+        if let Some(known) = program.interface(to.name())
+            && !is_due_time
+        {
             body.sign(known.method(&method));
             return Ok(());
         }

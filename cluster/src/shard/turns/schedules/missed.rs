@@ -88,7 +88,8 @@ impl Records {
     }
 
     fn store_missed(&mut self, name: &Address, missed: &[MissedTimes]) {
-        let (key, bytes) = (keys::missed_times(name), keys::encode_record(missed));
+        let key = keys::missed_times(name);
+        let bytes = keys::encode_record(missed);
         self.meta.link(keys::MISSED_TIMES, &bytes);
         if missed.is_empty() {
             self.store.delete(&key);

@@ -37,7 +37,9 @@ pub(super) struct CheckedMigration<'a> {
 
 impl CheckedMigration<'_> {
     pub(super) async fn run(self) -> Result<ScanResult, GatewayError> {
-        let (mut all, mut after, mut batch) = (ScanResult::default(), None, FIRST_BATCH);
+        let mut all = ScanResult::default();
+        let mut after = None;
+        let mut batch = FIRST_BATCH;
         loop {
             let page = self.check(after, None, false).await?;
             for advanced in self.settle(page.instances, &mut all, &mut batch).await? {
@@ -118,7 +120,8 @@ impl CheckedMigration<'_> {
         let mut moved = Vec::with_capacity(instances.len());
         while moved.len() < instances.len() {
             let runs = first_runs(&instances[moved.len()..], *batch);
-            let (sent, mut plans) = (runs.len(), self.by.plans.clone());
+            let sent = runs.len();
+            let mut plans = self.by.plans.clone();
             plans.retain(|(from, _)| runs.iter().any(|run| run.program == *from));
             let work = Work::MigrateChecked(MigrateChecked {
                 name: self.name.clone(),

@@ -54,6 +54,14 @@ query!(Links -> InstanceLinks, tags(91, 91), |this, _, reader| {
     query::links(reader, &this.0)
 });
 
+/// Queries the facts that decide whether an instance can be resumed.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Resumable(pub Address);
+
+query!(Resumable -> query::ResumeFacts, tags(254, 254), |this, _, reader| {
+    query::resume_facts(reader, &this.0)
+});
+
 /// Queries the request body of each call. Bodies beyond a size limit are omitted.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RequestBodies(pub Vec<vm::CallId>);

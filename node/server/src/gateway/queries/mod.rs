@@ -66,7 +66,9 @@ pub use listing::{
 };
 use migration_check::MigrationTarget;
 
-pub use details::{Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
+pub use details::{
+    Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, Resumable, SendTimes,
+};
 pub use flow::{CountWaits, Missed, Suspects, WaitsFor};
 pub use migration_check::CheckMigration;
 pub use programs::{

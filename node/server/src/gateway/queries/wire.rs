@@ -151,7 +151,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         Find ListRows Problems Minutes CountLetters BacklogOf OpenRequests DetailedHistory ProblemMembers
         ContentsOf SharedProgram RecentPrograms ProgramsInUse RunningByProgram ActiveRoute CheckRoute SystemVersion
         SetAsideNames OutdatedInput OldCallers RequestCounts StoryCalls EarlyMessages
-        Versions StoredRun FindMatching FindByLabel
+        Versions StoredRun FindMatching FindByLabel Resumable
     }
 }
 

@@ -93,7 +93,8 @@ pub(super) fn run(
                 .or_default()
                 .extend(changed.applied);
         }
-        (found, programs) = (next, made);
+        found = next;
+        programs = made;
     }
     if overlay.changed.is_empty() {
         let is_clean = found.errors() + found.lints() == 0;
@@ -149,7 +150,8 @@ fn finish(
     };
     print(&format!("{path}: {number}"));
     for fix in applied {
-        let (line, column) = (fix.position.line, fix.position.column);
+        let line = fix.position.line;
+        let column = fix.position.column;
         print(&format!(
             "  {} {line}:{column} {}",
             fix.code.code, fix.title

@@ -53,7 +53,8 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
     }
     if found.errors() > 0 {
         if arguments.output == Output::Table {
-            let (errors, lints) = (found.errors(), found.lints());
+            let errors = found.errors();
+            let lints = found.lints();
             eprintln!("{} and {}", count(errors, "error"), count(lints, "lint"));
         }
         return Ok(ExitCode::from(COMPILE_ERROR));
@@ -63,7 +64,9 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
             output::line(program.disassemble().trim_end());
         }
     }
-    if let Some(waits) = waits.filter(|_| arguments.output == Output::Table) {
+    if let Some(waits) = waits
+        && arguments.output == Output::Table
+    {
         against::print(&waits);
     }
     if arguments.output == Output::Table {
@@ -106,8 +109,9 @@ fn check_webhooks(
 
 /// Compiles each script and collects its diagnostics.
 fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<Program>) {
-    let (mut found, mut programs, mut modules) =
-        (DiagnosticReport::default(), Vec::new(), Vec::new());
+    let mut found = DiagnosticReport::default();
+    let mut programs = Vec::new();
+    let mut modules = Vec::new();
     for entry in entries {
         match compiler::compile_files(entry, files, &BuildLimits::default()) {
             Ok(compiled) => {

@@ -149,7 +149,8 @@ fn open<J: Job>(client: &Client, id: &str, arguments: &JobsArguments) -> anyhow:
 
 fn await_end<J: Job>(client: &Client, mut job: J) -> anyhow::Result<J> {
     let id = job.common().id.clone();
-    let (mut delay, mut shown) = (POLL_MIN, None);
+    let mut delay = POLL_MIN;
+    let mut shown = None;
     while job.common().status == JobStatus::Running {
         if delay == POLL_MAX && shown != Some(job.progress()) {
             if shown.is_none() {

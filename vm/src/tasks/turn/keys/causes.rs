@@ -63,10 +63,12 @@ impl KeySpace {
     ) -> DerivedKey {
         let RequestCount { kind, content, .. } = first;
         let is_equal = |known: &RequestCount| known.content == content && known.kind == kind;
-        let (mut count, mut previous_turn) = (first.count, None);
+        let mut count = first.count;
+        let mut previous_turn = None;
         if let Some(at) = self.counts.position(is_equal) {
             let known = &mut self.counts[at];
-            (count, previous_turn) = (known.count.wrapping_add(1), Some(known.turn));
+            count = known.count.wrapping_add(1);
+            previous_turn = Some(known.turn);
             *known = RequestCount { count, ..first };
         } else {
             self.limit_counts(kind, is_sequential);
@@ -125,7 +127,8 @@ impl Scheduler<'_, '_> {
     }
 
     fn innermost_space(&self, scope: Option<HeapId>) -> Option<RecordId> {
-        let (ledger, scopes) = (self.ledger(), self.scopes_from(scope));
+        let ledger = self.ledger();
+        let scopes = self.scopes_from(scope);
         if self.has_indexes() {
             let mut scopes = scopes.take_while(|_| self.count_lookups(1));
             return Some(scopes.find_map(|id| ledger.spaces_of(Some(id)).next())?.0);
@@ -183,7 +186,8 @@ impl Scheduler<'_, '_> {
 
     /// Records the cause of the waits that this turn has begun, and forgets the causes that have none left.
     pub(crate) fn store_cause(&mut self) {
-        let (core, run_cause) = (self.setting.core, self.run_cause());
+        let core = self.setting.core;
+        let run_cause = self.run_cause();
         let cause = self.changes.cause.unwrap_or(run_cause);
         let table = &mut self.changes.table;
         let last = table.ledger.causes.last();

@@ -111,7 +111,8 @@ fn key_of_earlier_try(
 /// Returns whether a request from the turn `since` onwards is in doubt, or is being retried right now. A loop that now
 /// repeats a request of that turn is probably retrying both.
 fn has_failed_since(turn: &Scheduler<'_, '_>, since: u64) -> bool {
-    let (table, now) = (&turn.changes.table, turn.setting.core.step);
+    let table = &turn.changes.table;
+    let now = turn.setting.core.step;
     if since == now {
         return false;
     }
@@ -151,7 +152,8 @@ pub(super) fn report_unknown(turn: &mut Scheduler<'_, '_>, keys: &BTreeSet<StepK
     if keys.is_empty() {
         return;
     }
-    let (program, mut entries) = (turn.setting.program, Vec::new());
+    let program = turn.setting.program;
+    let mut entries = Vec::new();
     let ledger = turn.ledger_mut();
     for id in ledger.requests_with_keys(keys) {
         let sent = &ledger.requests[id];
@@ -165,7 +167,8 @@ pub(super) fn report_unknown(turn: &mut Scheduler<'_, '_>, keys: &BTreeSet<StepK
 
 /// Reports the unknown outcomes that no retry can settle in time, because a run may never end.
 pub(super) fn report_old_doubts(turn: &mut Scheduler<'_, '_>) {
-    let (table, now_ms) = (&turn.changes.table, turn.setting.context.now_ms);
+    let table = &turn.changes.table;
+    let now_ms = turn.setting.context.now_ms;
     let ends_soon = |promise| {
         let deadline = turn.term(promise, wait::DEADLINE).as_number();
         deadline.is_some_and(|at_ms| at_ms < (now_ms + RETRY_WINDOW_MS) as f64)
@@ -206,7 +209,8 @@ pub(super) fn mark_left_out(turn: &mut Scheduler<'_, '_>, attempt: Option<HeapId
     if tries.failures == 0 || tries.failures != log.current.number {
         return;
     }
-    let (mut repeated, mut left_out) = (BTreeSet::new(), BTreeSet::new());
+    let mut repeated = BTreeSet::new();
+    let mut left_out = BTreeSet::new();
     for logged in log.keys.iter() {
         let Some(sent) = table
             .ledger

@@ -80,7 +80,10 @@ impl Scheduler<'_, '_> {
         for (name, value) in headers.properties().iter() {
             let lower = name.to_string_lossy().to_ascii_lowercase();
             let is_key = is_key_header(&lower);
-            if let Some(text) = value.as_text().filter(|_| is_key && random.is_none()) {
+            if let Some(text) = value.as_text()
+                && is_key
+                && random.is_none()
+            {
                 random = self.random_header(name, text.to_string_lossy(), fingerprint);
                 if let Some(random) = &random {
                     // The script may hold the value, and send it again after an undo.
@@ -172,7 +175,8 @@ impl Scheduler<'_, '_> {
             && let Some(listener) = self.machine.state.listener
             && self.machine.is_awaited(listener, self.changes.root)?
         {
-            (header.known, header.is_taken) = (None, true);
+            header.known = None;
+            header.is_taken = true;
             return Ok(None);
         }
         self.refuse_cancelled_retry().map(|()| Some(key))
@@ -231,7 +235,8 @@ fn with_header(message: &Data, name: Text, value: Option<&str>) -> Option<Data> 
     else {
         return None;
     };
-    let (mut request, mut headers) = (request.properties().clone(), headers.properties().clone());
+    let mut request = request.properties().clone();
+    let mut headers = headers.properties().clone();
     match value {
         Some(value) => drop(headers.insert(name, Data::text(value))),
         None => drop(headers.remove(&name)),

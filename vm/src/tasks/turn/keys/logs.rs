@@ -128,7 +128,8 @@ impl<'p> Scheduler<'_, 'p> {
             let last_use = log.current;
             if let Some((id, _)) = log.find(key) {
                 let known = &mut log.keys[id];
-                (known.last_use, known.scope) = (last_use, scope);
+                known.last_use = last_use;
+                known.scope = scope;
             } else {
                 log.keys.push(LoggedKey {
                     hash,

@@ -7,12 +7,11 @@
 //! must decide every question. The other files are mechanisms that the policies share.
 
 mod causes;
-mod counted;
-mod edition1;
 mod edition2;
 mod edition3;
 mod fingerprint;
 mod headers;
+mod legacy;
 mod logs;
 mod outcomes;
 mod records;
@@ -28,6 +27,7 @@ use KeyPolicy::{Counted, Edition1, Edition2, Edition3};
 use js::data::Data;
 use js::data::value::HeapId;
 use js::error::Trap;
+use legacy::{counted, edition1};
 
 pub(crate) use headers::{is_hashed_header, is_key_header};
 

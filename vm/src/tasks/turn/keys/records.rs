@@ -36,7 +36,8 @@ impl Scheduler<'_, '_> {
         request: &mut Outgoing<'_>,
         mut choice: Choice,
     ) -> Result<Prepared, Trap> {
-        let (key, is_service) = (choice.key, self.may_be_service(to));
+        let key = choice.key;
+        let is_service = self.may_be_service(to);
         let may_repeat = choice.origin != KeyOrigin::New;
         // Logging the key below would make every request look like a step that its saga has already sent.
         let repeats_step = may_repeat && self.is_saga_step(key);
@@ -212,11 +213,13 @@ impl SentRequest {
             return None;
         }
         if has_succeeded {
-            (self.link, self.reply) = (Link::Closed, earlier.reply.clone());
+            self.link = Link::Closed;
+            self.reply = earlier.reply.clone();
             return Some(Repeat::Answered(earlier.reply.unwrap_or_default()));
         }
         if let Some(at) = open {
-            (self.sequence, self.link) = (earlier.sequence, Link::Awaited);
+            self.sequence = earlier.sequence;
+            self.link = Link::Awaited;
             return Some(Repeat::Open(at));
         }
         // The worker has failed and may have undone its work, so it must know that it runs again.

@@ -104,7 +104,8 @@ impl Scheduler<'_, '_> {
             );
             return Err(Trap::fatal(codes::AMBIGUOUS_KEY, message));
         }
-        let (key, target) = (earlier.key, earlier.target.clone());
+        let key = earlier.key;
+        let target = earlier.target.clone();
         if earlier.fingerprint.content != request.content {
             self.report_ambiguous(
                 &target,
@@ -211,7 +212,8 @@ impl Scheduler<'_, '_> {
 
     /// Returns the oldest equal request of the same handler whose outcome the script has not learned.
     fn equal_doubt(&mut self, request: &Fingerprint) -> Result<Option<Doubt>, Trap> {
-        let (mut own_work, mut has_abandoned_backoff) = (None, false);
+        let mut own_work = None;
+        let mut has_abandoned_backoff = false;
         if self.has_abandoned() {
             self.find_abandoned_calls(request)?;
             has_abandoned_backoff = self.has_abandoned_backoff(request)?;
@@ -295,7 +297,8 @@ impl Scheduler<'_, '_> {
 
     /// Examines the equal calls of earlier turns, and the latest others.
     fn find_abandoned_calls(&mut self, request: &Fingerprint) -> Result<(), Trap> {
-        let (requests, core) = (&self.ledger().requests, self.setting.core);
+        let requests = &self.ledger().requests;
+        let core = self.setting.core;
         let end = requests.lower_bound(core.calls, |sent| sent.sequence);
         let is_earlier = |sent: &&SentRequest| sent.turn < core.step;
         let equal = requests.tagged(SentRequest::AWAITED_BY_EXACT, Tag::of_hash(&request.exact));

@@ -20,7 +20,8 @@ impl Objects {
         root: HeapId,
         initial: HeapId,
     ) -> Result<(), Trap> {
-        let (mut open, mut moves) = (vec![(root, initial)], BTreeMap::new());
+        let mut open = vec![(root, initial)];
+        let mut moves = BTreeMap::new();
         let mut seen = BTreeSet::from([root.index(), initial.index()]);
         while let Some((kept, new)) = open.pop() {
             for entry in machine.node(new).properties.iter() {
@@ -78,14 +79,16 @@ impl Objects {
     pub(super) fn merge(
         &mut self,
         machine: &mut Machine<'_>,
-        (root, source): (Option<HeapId>, HeapId),
+        root: Option<HeapId>,
+        source: HeapId,
         initial: HeapId,
     ) -> Result<(), Trap> {
         let original = root.filter(|root| self.inherited.contains(&root.index()));
         if let Some(root) = original {
             self.redirect(machine, &BTreeMap::from([(root.index(), initial)]))?;
         }
-        let (mut node, new) = (machine.node(source).clone(), machine.node(initial));
+        let mut node = machine.node(source).clone();
+        let new = machine.node(initial);
         if new
             .prototype
             .is_some_and(|id| id.index() as usize >= INTRINSICS_MAX)
@@ -118,7 +121,8 @@ impl Objects {
                     fields.insert(&entry.key, entry.value.clone(), entry.attributes());
                 }
             }
-            (node.prototype, node.properties) = (new.prototype, fields);
+            node.prototype = new.prototype;
+            node.properties = fields;
         }
         *machine.node_mut(initial) = node;
         self.inherited.insert(initial.index());

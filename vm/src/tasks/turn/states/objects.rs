@@ -61,8 +61,9 @@ impl Objects {
         let created: Vec<HeapId> = (carried.nodes.iter())
             .map(|_| machine.heap.nodes.add(placeholder(), false))
             .collect();
-        let (mut ids, mut unresolved, mut constants) =
-            (created.clone(), Unresolved::new(), Vec::new());
+        let mut ids = created.clone();
+        let mut unresolved = Unresolved::new();
+        let mut constants = Vec::new();
         for (at, node) in carried.nodes.iter().enumerate() {
             if node.class == Class::Symbol && node.word == symbol::IS_REGISTERED {
                 ids[at] = register(machine, node, ids[at]);
@@ -77,7 +78,7 @@ impl Objects {
                 }
             }
         }
-        copy_changed_constants(machine, &carried.nodes, constants, (&mut ids, &created));
+        copy_changed_constants(machine, &carried.nodes, constants, &mut ids, &created);
         let root = |root: &Option<HeapId>| ids.get((*root)?.index() as usize).copied();
         let mut objects = Objects {
             roots: carried.roots.iter().map(root).collect(),
@@ -149,7 +150,8 @@ impl Objects {
             return None;
         }
         let declared = declared_private_names(machine, machine.node(initial).prototype);
-        let (mut open, mut seen) = (vec![root], BTreeSet::from([root.index()]));
+        let mut open = vec![root];
+        let mut seen = BTreeSet::from([root.index()]);
         while let Some(id) = open.pop() {
             let losses = self.losses.get(&id.index());
             let found = losses
@@ -208,7 +210,8 @@ fn copy_changed_constants(
     machine: &Machine<'_>,
     nodes: &[HeapNode],
     mut constants: Vec<usize>,
-    (ids, created): (&mut [HeapId], &[HeapId]),
+    ids: &mut [HeapId],
+    created: &[HeapId],
 ) {
     for pass in 0..=PASSES_MAX {
         let before = constants.len();
@@ -281,7 +284,8 @@ fn remove_lost(node: &mut HeapNode, unresolved: &Unresolved<'_>) -> Losses {
     };
     let mut keys = Vec::new();
     node.properties.retain(|entry| {
-        let (is_key_lost, is_value_lost) = (is_lost(&entry.key), is_lost(&entry.value));
+        let is_key_lost = is_lost(&entry.key);
+        let is_value_lost = is_lost(&entry.value);
         keys.extend((is_value_lost && !is_key_lost).then(|| entry.key.clone()));
         !is_key_lost && !is_value_lost
     });

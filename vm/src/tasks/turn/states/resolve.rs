@@ -28,8 +28,10 @@ impl<'p> Resolver<'p> {
         definition: &WorkerDefinition,
         is_same_program: bool,
     ) -> Resolver<'p> {
-        let (code, base) = (machine.code, machine.heap.nodes.base());
-        let (mut constructors, mut variables) = (Index::new(), Index::new());
+        let code = machine.code;
+        let base = machine.heap.nodes.base();
+        let mut constructors = Index::new();
+        let mut variables = Index::new();
         for index in 0..machine.heap.nodes.next_index() {
             let id = HeapId::new(index, true);
             let node = machine.node(id);
@@ -60,7 +62,9 @@ impl<'p> Resolver<'p> {
         machine: &mut Machine<'p>,
         link: &Link,
     ) -> Result<Option<HeapId>, Trap> {
-        if let Some(id) = link.shared.filter(|_| self.is_same_program) {
+        if let Some(id) = link.shared
+            && self.is_same_program
+        {
             return Ok(
                 ((id.index() as usize) < machine.heap.nodes.base().nodes.len()).then_some(id),
             );
@@ -99,7 +103,8 @@ fn find(index: &Index<'_>, file: &str, name: &str) -> Option<HeapId> {
 }
 
 fn follow(machine: &Machine<'_>, id: HeapId, step: &Step) -> Option<HeapId> {
-    let (nodes, node) = (|id| Some(machine.node(id)), machine.node(id));
+    let nodes = |id| Some(machine.node(id));
+    let node = machine.node(id);
     match step {
         Step::Prototype => node.prototype,
         Step::Property(name) => {

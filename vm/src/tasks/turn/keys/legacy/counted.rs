@@ -3,14 +3,14 @@
 //! Only requests to services have keys, and there is no ledger. A new key derives from the run and its count of calls,
 //! so it does not survive a restore.
 
-use super::{Outgoing, Prepared, RequestKey};
 use crate::protocol::{StepKey, explicit_key, request_of, step_hash};
 use crate::tasks::table::RequestHash;
 use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::keys::{Outgoing, Prepared, RequestKey};
 use js::data::{Address, Data};
 use js::error::Trap;
 
-pub(super) fn prepare(
+pub(in crate::tasks::turn::keys) fn prepare(
     turn: &mut Scheduler<'_, '_>,
     to: &Address,
     request: &Outgoing<'_>,

@@ -1,4 +1,4 @@
-//! The records behind `step`, whose control flow is in the runtime's `steps.ts`.
+//! The records behind `step` in edition 2, whose control flow is in the runtime's `steps.ts`.
 //!
 //! Every execution of `step` has its own scope and record. If it turns out to repeat an execution of an earlier try,
 //! it replaces that one, so a step is undone at most once however often it was tried.
@@ -10,10 +10,10 @@ mod undos;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::Scheduler;
 use crate::protocol::{CallContext, Cause, KeyOrigin};
 use crate::spans::Operation;
 use crate::tasks::table::{KeySpace, RecordId, RequestOutcome, SentRequest, StepRecord, Tag, Undo};
+use crate::tasks::turn::Scheduler;
 use js::codes;
 use js::data::value::{HeapId, Value};
 use js::error::Trap;
@@ -28,7 +28,7 @@ const OVERDUE_MS: f64 = 1000.0;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Validates the arguments of `step`, and returns the scope of this execution.
-    pub(super) fn begin_step(
+    pub(in crate::tasks::turn) fn begin_step(
         &mut self,
         name: Value<'p>,
         body: Value<'p>,
@@ -97,7 +97,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Continues the execution of an earlier try, if there is one. Returns its result in an array if it completed.
-    pub(super) fn resume_step(&mut self, scope: Value<'p>) -> Completion<'p> {
+    pub(in crate::tasks::turn) fn resume_step(&mut self, scope: Value<'p>) -> Completion<'p> {
         let Some(new) = self.find_step(scope) else {
             return Ok(Value::Undefined);
         };
@@ -132,7 +132,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Makes one execution answer for the requests and the undo of another execution of the same step.
-    pub(super) fn replace_step(&mut self, old: RecordId, new: RecordId) {
+    pub(in crate::tasks::turn) fn replace_step(&mut self, old: RecordId, new: RecordId) {
         let steps = &self.ledger().steps;
         if steps[old].path != steps[new].path || steps[old].is_running {
             return;
@@ -170,7 +170,11 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Ends an execution. `result` is an array that holds the result, or `undefined` after an error.
-    pub(super) fn end_step(&mut self, scope: Value<'p>, result: Value<'p>) -> Result<(), Trap> {
+    pub(in crate::tasks::turn) fn end_step(
+        &mut self,
+        scope: Value<'p>,
+        result: Value<'p>,
+    ) -> Result<(), Trap> {
         let thrown = result.is_undefined().then(|| self.machine.last_thrown());
         let found = self.find_step(scope);
         if let Some((at, thrown)) = found.zip(thrown.as_ref()) {
@@ -219,7 +223,11 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Returns the error for a try whose `alarm` has ended, or `undefined` if the try has made a request well after
     /// that deadline. Its run was then suspended or paused, which must not count against it.
-    pub(super) fn step_timeout(&mut self, name: Value<'p>, alarm: Value<'p>) -> Completion<'p> {
+    pub(in crate::tasks::turn) fn step_timeout(
+        &mut self,
+        name: Value<'p>,
+        alarm: Value<'p>,
+    ) -> Completion<'p> {
         let deadline = alarm
             .as_node()
             .and_then(|alarm| self.term(alarm, wait::DEADLINE).as_number());
@@ -239,7 +247,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Lets the next try of an attempt draw the same random values, if the attempt is the `retry` of a step.
-    pub(super) fn rewind_step(&mut self, attempt: HeapId) {
+    pub(in crate::tasks::turn) fn rewind_step(&mut self, attempt: HeapId) {
         if let Some(at) = self.find_step(self.machine.field(attempt, scope::PARENT))
             && self.ledger().steps[at].has_retry
         {
@@ -260,17 +268,19 @@ impl<'p> Scheduler<'_, 'p> {
             .filter_map(|id| ledger.step_at(id))
     }
 
-    pub(super) fn step_of(&self, scope: Option<HeapId>) -> Option<RecordId> {
+    pub(in crate::tasks::turn) fn step_of(&self, scope: Option<HeapId>) -> Option<RecordId> {
         self.steps_around(scope).next()
     }
 
-    pub(super) fn current_step(&self) -> Option<&StepRecord> {
+    pub(in crate::tasks::turn) fn current_step(&self) -> Option<&StepRecord> {
         Some(&self.ledger().steps[self.step_of(self.machine.state.scope)?])
     }
 
     /// Tells the step that would undo a request that it has been sent or answered.
-    pub(super) fn note_step_request(&mut self, sent: &SentRequest) {
-        if let Some(at) = self.step_of(sent.scope).filter(|_| sent.may_have_effect()) {
+    pub(in crate::tasks::turn) fn note_step_request(&mut self, sent: &SentRequest) {
+        if let Some(at) = self.step_of(sent.scope)
+            && sent.may_have_effect()
+        {
             let clock = &mut self.ledger_mut().steps[at].clock;
             clock.is_pinned |= clock.turn.is_some();
         }
@@ -285,7 +295,10 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the context of a request that the current scope makes, unless it is the default one.
-    pub(super) fn call_context(&self, key_origin: KeyOrigin) -> Option<Box<CallContext>> {
+    pub(in crate::tasks::turn) fn call_context(
+        &self,
+        key_origin: KeyOrigin,
+    ) -> Option<Box<CallContext>> {
         let scopes = || self.scopes_from(self.machine.state.scope);
         let is_undo = scopes().any(|id| self.machine.node(id).word == scope::UNDO);
         let step = self

@@ -89,13 +89,16 @@ impl TurnQueue {
 
     /// Takes a caller's group and worker out of the order, before a change that moves them.
     fn unlink(&mut self, turns: &Turns, caller: Caller) {
-        let (rank, worker, group) = (caller.rank, caller.worker, caller.group);
+        let rank = caller.rank;
+        let worker = caller.worker;
+        let group = caller.group;
         let turn = |group| {
             turns
                 .get(&(self.id, rank, worker, group))
                 .map_or(0, |it| *it)
         };
-        let (of_worker, of_group) = (turn(None), turn(Some(group)));
+        let of_worker = turn(None);
+        let of_group = turn(Some(group));
         if let Some((first, _)) = self.first_group(rank, worker) {
             self.workers.remove(&((rank, first.max(of_worker)), worker));
         }
@@ -107,7 +110,9 @@ impl TurnQueue {
 
     /// Puts a caller's group and worker back if they have requests. They have `drawn` a number if they were served.
     fn link(&mut self, turns: &mut Turns, caller: Caller, drawn: Option<u64>) {
-        let (rank, worker, group) = (caller.rank, caller.worker, caller.group);
+        let rank = caller.rank;
+        let worker = caller.worker;
+        let group = caller.group;
         let key = (self.id, rank, worker, Some(group));
         if let Some(number) = place(turns, key, self.oldest(caller), drawn) {
             self.groups.insert((rank, worker, number, group));

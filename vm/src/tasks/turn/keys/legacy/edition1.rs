@@ -3,15 +3,15 @@
 //!
 //! Only a request to a service can repeat an earlier one, and only an equal one. `sagas` infers what an undo covers.
 
-use super::records::Choice;
-use super::{Outgoing, Prepared};
 use crate::protocol::{Cause, KeyOrigin, StepKey};
 use crate::tasks::table::{Fingerprint, Saga, SentRequest, Tag};
 use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::keys::records::Choice;
+use crate::tasks::turn::keys::{Outgoing, Prepared};
 use js::data::Address;
 use js::error::Trap;
 
-pub(super) fn prepare(
+pub(in crate::tasks::turn::keys) fn prepare(
     turn: &mut Scheduler<'_, '_>,
     to: &Address,
     request: &mut Outgoing<'_>,
@@ -97,7 +97,7 @@ fn key_of_earlier_try(
     Ok(key)
 }
 
-pub(super) fn end_saga(turn: &mut Scheduler<'_, '_>, saga: &Saga) {
+pub(in crate::tasks::turn::keys) fn end_saga(turn: &mut Scheduler<'_, '_>, saga: &Saga) {
     turn.changes.must_prune = true;
     let at = turn.space_of(turn.handler_of(Some(saga.scope)));
     turn.ledger_mut().spaces[at].has_undone |= saga.last_undo.is_some();
