@@ -2,6 +2,8 @@
 
 import { serve } from "../mocks.js";
 import { SILENT, effects, endOf, paths, run } from "../runs.js";
+import { Offer as WithFallback } from "./offer-fixed.js";
+import { Offer } from "./offer.js";
 import { Billing, Budget, Fallback, Fan, Handled, Lookup, Meals, RacedCall, RetryLoop, Stoppable } from "./timeouts.js";
 
 const OK = { status: 200, body: "{}" };
@@ -83,4 +85,13 @@ describe("a timeout that the script handles", () => {
     await worker.advance("1h");
     expect([worker.status, requests.length]).toEqual(["completed", 1]);
   });
+});
+
+test("a fix that adds `otherwise` gives up on the request that has timed out", async () => {
+  const { worker, requests } = await run(Offer, undefined, [SILENT, SILENT], "10s");
+  expect(worker.error.code).toBe("E0361");
+  const sent = requests.length;
+  await worker.resume(WithFallback);
+  await worker.advance("1s");
+  expect([worker.result, requests.length]).toEqual(["none", sent]);
 });

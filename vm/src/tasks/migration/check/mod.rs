@@ -178,7 +178,7 @@ impl<'a> TaskChecker<'a> {
         let (actual, replay) = (run.tasks.table(), &evidence.replay);
         let adopt = || {
             let adopted = replay
-                .adopt(run.core, actual)
+                .adopt(run.core, run.tasks)
                 .filter(|_| evidence.is_adoptable && !self.is_placed_elsewhere(run, evidence))?;
             adopted
                 .tasks
