@@ -91,7 +91,12 @@ impl Workers {
                 .is_some_and(|it| it.workflow);
             result = match self.routing.records.kept_input(&instance.record)? {
                 Some(KeptInput::BeforeFailure(before)) if before.is_latest(&instance.record) => {
-                    Some(Ok(self.put_back_run(&mut instance, *before)?))
+                    // Earlier versions revive the run, and then refuse to resume it.
+                    let checks_pause = self.routing.records.semantics.reports_resumability();
+                    match self.routing.worker_paused(address) {
+                        Some(rejection) if checks_pause => Some(Err(rejection)),
+                        _ => Some(Ok(self.put_back_run(&mut instance, *before)?)),
+                    }
                 }
                 _ if is_workflow => Some(Err(Rejection::new(
                     codes::NOT_RESUMED,

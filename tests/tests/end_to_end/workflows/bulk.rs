@@ -113,6 +113,22 @@ fn a_batch_continues_failed_workflows_only_if_it_selects_them() {
     let refused = shop.troupe("batch resume --worker Visit -o json").json();
     let message = refused["failures"][0]["message"].as_str().unwrap();
     assert!(message.contains("--status failed"), "{refused}");
+
+    let view = || {
+        shop.0
+            .any()
+            .http()
+            .get("/v1/workers/Visit/instances/1?details=true")
+            .body
+    };
+    assert_eq!(view()["can_continue"], true);
+    shop.troupe("pause --all Visit").expect_code(0);
+    shop.troupe("resume Visit/1").expect_code(1);
+    let paused = view();
+    assert_eq!(paused["status"], "failed");
+    assert_eq!(paused["is_worker_paused"], true);
+    shop.troupe("resume --all Visit").expect_code(0);
+
     shop.troupe("batch resume --worker Visit --status failed")
         .expect_code(0);
     shop.await_status("Visit/1", "completed");
