@@ -130,3 +130,9 @@ test("a test of one workflow sets the getters that it reads", async () => {
   await waiting.setSource(queryOf(Account, "a", "balance"), 5);
   expect(waiting.result).toBe(5);
 });
+
+test("a getter has no value until the test sets it", async () => {
+  const waiting = new Await({ input: { source: "balance" } });
+  await waiting.advance("1m");
+  expect(waiting.status).toBe("waiting");
+});

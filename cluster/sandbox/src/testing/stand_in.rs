@@ -248,25 +248,6 @@ impl TestedRun {
         ran
     }
 
-    /// Replaces the update of a source that the test has yet to set with `undefined`. The shard would report an error,
-    /// because the worker is not deployed. Only a source without an instance has the version 0.
-    fn with_unset_source(&self, input: &TurnInput) -> Option<TurnInput> {
-        match input {
-            TurnInput::SourceUpdate {
-                from: Some(source),
-                watch,
-                version: 0,
-                ..
-            } if self.overrides.is_unset(source) => Some(TurnInput::SourceUpdate {
-                from: Some(source.clone()),
-                body: Body::from_data(vm::reactive::undefined_update()),
-                watch: *watch,
-                version: 0,
-            }),
-            _ => None,
-        }
-    }
-
     /// Handles an input of a stub instance: forwards a call to the test's mock services, and forwards the mock's reply
     /// to the original caller.
     fn forward(&self, address: &Address, input: &TurnInput) -> TurnResult {
@@ -313,8 +294,16 @@ impl Run for TestedRun {
         {
             return self.become_stand_in(address, &data(body));
         }
-        let unset = self.with_unset_source(input);
-        let input = unset.as_ref().unwrap_or(input);
+        // The shard reports a source without an instance as version 0. If the test has yet to set it, its value is unknown.
+        if let TurnInput::SourceUpdate {
+            from: Some(source),
+            version: 0,
+            ..
+        } = input
+            && self.overrides.is_unset(source)
+        {
+            return TurnResult::waiting();
+        }
         match &mut self.kind {
             Kind::Script(run) => run.turn(input, context),
             Kind::StandIn(address) => {

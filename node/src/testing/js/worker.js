@@ -239,10 +239,10 @@ export class WorkerUnderTest {
       else if (answer instanceof Refusal) {
         const body = answer.body === undefined ? undefined : json(answer.body, "the body of an error");
         native.refuseTo(this.#id, next.id, answer.status, answer.message, body);
-        // A call with `retry.unless` is sent again with the same attempt number.
-        this.#offered.delete(attemptOf(next));
       } else if (answer instanceof Thrown) native.throwTo(this.#id, next.id, json(answer.fields, "an error"));
       else native.replyTo(this.#id, next.id, replyText(next.to, answer));
+      // The sandbox now knows of this attempt. Another can have the same number, if the call has `retry.unless`.
+      this.#offered.delete(attemptOf(next));
     }
   }
 

@@ -1,0 +1,9 @@
+import { Charge } from "./unless.js";
+
+test.each([["an error", refuse(503)], ["a timeout", undefined]])("a mock gets the retry after %s of a call with `unless`", async (_, first) => {
+  const replies = [first, "paid"];
+  const charge = new Charge();
+  await charge.answer("Bank", () => replies.shift());
+  await charge.advance("10m");
+  expect(charge.result).toBe("paid");
+});
