@@ -25,6 +25,8 @@ class Command:
 
 
 def blocks_of(page: str) -> list[Block]:
+    if stray := re.search(r"^[ >]*(```|~~~).*", FENCE.sub("", page), re.MULTILINE):
+        raise ValueError(f"cannot find the block of the fence {stray[0]!r}; use three backticks, outside quotes")
     return [
         Block(page.count("\n", 0, found.start()) + 1, found[2], textwrap.dedent(found[3]))
         for found in FENCE.finditer(page)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from markdown import Block, Command, blocks_of, commands_of
-from shell import Outcome, Shell, shows
+from shell import Outcome, Shell, contains, has_lines
 from testbed import HOST, ROOT, Failure, Testbed, environment, plain_request, until
 
 MANIFEST = '{ "edition": 3, "retries": "requests" }\n'
@@ -118,7 +118,7 @@ class Page:
 
     def wait_for(self, line: str, expected: str) -> None:
         """Repeats a command until its output contains `expected`."""
-        until(f"`{line}` to print {expected}", lambda: shows(self.terminal.execute(line).stdout, expected))
+        until(f"`{line}` to print {expected}", lambda: contains(self.terminal.execute(line).stdout, expected))
 
     def execute(self, command: Command, status: int) -> Outcome:
         if SERVER.match(command.line):
@@ -127,7 +127,7 @@ class Page:
         output = outcome.stdout + outcome.stderr
         if outcome.status != status:
             raise Failure(f"$ {command.line}\nexited with {outcome.status} instead of {status}\n{output}")
-        if not shows(output, command.output):
+        if not has_lines(output, command.output):
             raise Failure(f"$ {command.line}\n--- the page shows\n{command.output}\n--- actual\n{output}")
         return outcome
 
@@ -142,7 +142,7 @@ class Page:
             if plain_request(self.port, "GET", "/readyz")[0] != 200:
                 return False
             is_deployed = "troupe node" in command.line or re.search(r'(?i)deployed|"ready"', log.read_text())
-            return bool(is_deployed) and shows(log.read_text(), command.output)
+            return bool(is_deployed) and has_lines(log.read_text(), command.output)
 
         try:
             until(f"`{command.line}` to serve", is_serving)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import select
 import shlex
 import signal
@@ -65,15 +66,16 @@ class Shell:
         self.process.wait()
 
 
-def shows(output: str, expected: str) -> bool:
-    """Returns whether `output` contains `expected`, in which `…` matches any text.
+def pattern_of(expected: str) -> str:
+    """`…` matches any text. Whitespace is ignored, because the width of a column depends on its values."""
+    return ".*?".join(r"\s*".join(map(re.escape, "".join(part.split()))) for part in expected.split("…"))
 
-    Whitespace is ignored, because the width of a column depends on its values.
-    """
-    remainder = "".join(output.split())
-    for part in "".join(expected.split()).split("…"):
-        position = remainder.find(part)
-        if position < 0:
-            return False
-        remainder = remainder[position + len(part) :]
-    return True
+
+def contains(output: str, expected: str) -> bool:
+    return re.search(pattern_of(expected), output, re.DOTALL) is not None
+
+
+def has_lines(output: str, expected: str) -> bool:
+    """Returns whether `expected` is empty, or matches whole consecutive lines of `output`."""
+    pattern = rf"^\s*{pattern_of(expected)}\s*$"
+    return not expected.strip() or re.search(pattern, output, re.DOTALL | re.MULTILINE) is not None

@@ -153,6 +153,7 @@ def projects_of(page: Page) -> tuple[Project, Project]:
     for line, language, text in blocks:
         if line <= remedy_line:
             example.add(language, text)
+    assert example.output is None, "only the output of the remedy is compared"
     remedy = replace(example, files=dict(example.files))
     for line, language, text in blocks:
         if line > remedy_line:

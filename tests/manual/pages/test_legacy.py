@@ -3,7 +3,7 @@
 import json
 
 from page import covers
-from shell import shows
+from shell import contains
 from testbed import ROOT, tool
 
 FIXTURES = ROOT / "tests/manual/pages/fixtures/legacy"
@@ -119,7 +119,7 @@ def check_unresolved_side_effects(page):
     page.wait_for("troupe get Trip/7", "cancelled")
     report = page.run("troupe get Trip/7")
     for line in page.take("undo failed at").splitlines():
-        assert shows(report, line), report
+        assert contains(report, line), report
 
 
 # The page shows the lines 2 and 3.

@@ -16,7 +16,7 @@ from typing import Any
 
 from operate_nodes import COUNTER, add_to_path, await_ready, commands, deploy, run_script, start_job
 from page import Page, covers
-from shell import shows
+from shell import contains
 from testbed import HOST, Cluster, run, tool, until
 
 INVALID_TOKEN = 4401
@@ -31,7 +31,7 @@ def security(page: Page) -> None:
 
     [add_client] = re.findall(r"`(troupe secrets token [^`]+)`", page.text)
     page.run(f"{add_client} >checkout.token")
-    assert shows(access.read_text(), page.take("[who.checkout]"))
+    assert contains(access.read_text(), page.take("[who.checkout]"))
     page.wait_for("TROUPE_TOKEN_FILE=checkout.token troupe whoami", "send default/Order")
 
     [create_key] = re.findall(r"`(openssl rand [^`]+)`", page.text)

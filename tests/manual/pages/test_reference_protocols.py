@@ -6,7 +6,7 @@ import sys
 
 from markdown import blocks_of, commands_of
 from page import covers
-from shell import shows
+from shell import contains
 from testbed import ROOT, run
 
 FIXTURES = ROOT / "tests/manual/pages/fixtures/reference"
@@ -92,7 +92,7 @@ def nats(page):
     request = page.take("bus.request").replace("\n", "\n        ")
     page.write("client.py", NATS_CLIENT.replace("REQUEST", request))
     output = page.run(f"PYTHONPATH={nats_client()} {sys.executable} client.py {bus.url}")
-    assert shows(output, '202 … "Counter/apples" … "duplicate":false … 202 … "duplicate":true'), output
+    assert contains(output, '202 … "Counter/apples" … "duplicate":false … 202 … "duplicate":true'), output
     page.wait_for(f"curl {page.url}/v1/workers/Counter/instances/apples", '"state":[{"total":3}]')
 
 

@@ -39,7 +39,9 @@ fn defined(manual: &str) -> Vec<String> {
 
 /// Parses the table in `docs/internals/language-tests.md` that maps rules to Rust tests.
 fn tests(manual: &str) -> Vec<RuleTest> {
-    let rows = manual.lines().filter(|line| line.starts_with("| L"));
+    let rows = manual
+        .lines()
+        .filter(|line| line.starts_with("| L") && !line.starts_with("| Limit"));
     rows.map(|row| {
         let cells: Vec<&str> = row
             .split('|')
