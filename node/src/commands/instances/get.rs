@@ -124,6 +124,9 @@ pub(super) fn resume_hint(view: &InstanceView) -> String {
         Some("E-secret-host" | "E-secret-place" | "E-secret-unknown" | "E-http-not-allowed") => {
             "change the secret or the setting that the error names"
         }
+        Some("E0301") => {
+            "deploy a fix or remove the cause (throw a `FinalError` if the run should fail and be undone)"
+        }
         _ => "deploy a fix or remove the cause",
     };
     format!(

@@ -1,9 +1,9 @@
-//! Tells the user when a command waits for an instance that only an operator can continue.
+//! Tells the user when a command waits for an instance that has not started, or that only an operator can continue.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-use api::InstanceView;
+use api::{InstanceView, Problem};
 
 use crate::client::{Client, instance_path};
 
@@ -13,18 +13,24 @@ const DELAY_MAX: Duration = Duration::from_secs(16);
 
 /// Runs `wait`, and prints a note whenever `instance` is found to have stalled meanwhile.
 pub(super) fn report_during<T>(client: &Client, instance: &str, wait: impl FnOnce() -> T) -> T {
-    let (client, path) = (client.clone(), instance_path(instance));
+    let client = client.clone();
+    let name = instance.to_owned();
+    let path = instance_path(instance);
     let (_waiting, ended) = mpsc::channel::<()>();
     // The thread is not joined, because a slow lookup must not delay the result.
     std::thread::spawn(move || {
         let (mut delay, mut printed) = (DELAY_MIN, None);
         while ended.recv_timeout(delay) == Err(RecvTimeoutError::Timeout) {
             delay = DELAY_MAX.min(delay * 2);
-            // The wait reports its own errors, and does not require the permission to read the instance.
-            let Ok(view) = client.get(&path) else {
-                continue;
+            let current = match client.get(&path) {
+                Ok(view) => note(&view),
+                // Without a key, the worker's `key` option may select another instance.
+                Err(error) if name.contains('/') && is_unknown_instance(&error) => Some(format!(
+                    "note: waiting for {name}, which has not started\nhint: check the key, or start the workflow with `troupe start`"
+                )),
+                // The wait reports its own errors, and does not require the permission to read the instance.
+                Err(_) => continue,
             };
-            let current = note(&view);
             if let Some(note) = current.as_ref().filter(|_| current != printed) {
                 eprintln!("{note}");
             }
@@ -32,6 +38,12 @@ pub(super) fn report_during<T>(client: &Client, instance: &str, wait: impl FnOnc
         }
     });
     wait()
+}
+
+fn is_unknown_instance(error: &anyhow::Error) -> bool {
+    error
+        .downcast_ref::<Problem>()
+        .is_some_and(|problem| problem.code == "E-unknown-instance")
 }
 
 fn note(view: &InstanceView) -> Option<String> {

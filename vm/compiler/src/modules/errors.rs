@@ -49,6 +49,7 @@ pub(super) fn unresolved(
             let local = local.filter(|_| from.package.is_none());
             let hint = match local.and_then(|path| guess(&path, resolver.files)) {
                 Some(path) => format!("did you mean `{}`?", relative(&from.path, &path)),
+                None if name == "troupe" => "import the API from \"troupe\" itself; the functions of tests are globals".to_owned(),
                 None => format!("run `npm install {name}`"),
             };
             error(format!("cannot find the package `{name}`")).with_hint(hint)

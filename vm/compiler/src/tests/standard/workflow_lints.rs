@@ -156,3 +156,13 @@ fn methods_of_imported_workers_are_checked() {
         ["W0031 remote(Cart, 1).ad"]
     );
 }
+
+#[test]
+fn a_second_parameter_of_a_workflow_is_reported() {
+    let cases = "
+        async (id, «W0031 amount») => amount
+        class { async run(id, «W0031 amount») { return amount } }
+        async (id, amount = 1) => amount
+        class { async run(id) {} add(id, amount) {} }";
+    check_workers("workflow(CASE)", cases);
+}

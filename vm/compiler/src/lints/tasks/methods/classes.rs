@@ -8,9 +8,12 @@ use oxc_semantic::NodeId;
 use crate::lints::tasks::script::Script;
 
 /// The methods of an object by name, except its `#methods`.
-pub(super) type Methods<'a> = BTreeMap<String, &'a MethodDefinition<'a>>;
+pub(in crate::lints::tasks) type Methods<'a> = BTreeMap<String, &'a MethodDefinition<'a>>;
 
-pub(super) fn methods<'a>(script: &Script<'_, '_, 'a>, class: NodeId) -> Methods<'a> {
+pub(in crate::lints::tasks) fn methods<'a>(
+    script: &Script<'_, '_, 'a>,
+    class: NodeId,
+) -> Methods<'a> {
     let mut methods = Methods::new();
     let mut seen = BTreeSet::new();
     let mut next = Some(class);

@@ -9,6 +9,7 @@ mod unfinished;
 use vm::source::diagnostic::Diagnostic;
 
 use super::script::Script;
+pub(super) use classes::methods;
 
 pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let mut lints = Vec::new();
@@ -16,7 +17,7 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
         let Some(handlers) = &worker.handlers else {
             continue;
         };
-        let methods = classes::methods(script, body);
+        let methods = methods(script, body);
         lints.extend(discarded::check(script, &methods, handlers));
         if !worker.is_daemon {
             lints.extend(unfinished::check(script, &methods, handlers));

@@ -1,10 +1,12 @@
 //! Checks the literal arguments of the API of edition 3. The build stage checks those of `workflow` and `actor`.
 
+use oxc_ast::AstKind;
 use oxc_ast::ast::{CallExpression, Expression, UnaryOperator};
 use oxc_span::GetSpan;
 
 use super::timestamps::{is_date, is_timestamp};
 use super::{Checker, WAIT, text};
+use crate::lints::tasks::methods::methods;
 use crate::lints::tasks::script::{Script, argument};
 
 const RETRY: &[&str] = &["attempts", "backoff", "most"];
@@ -157,6 +159,9 @@ impl<'a> Checker<'_, '_, '_, 'a> {
         if call.arguments.iter().any(|it| it.is_spread()) {
             return None;
         }
+        if function == "workflow" {
+            return self.single_input(argument(call, 0)?);
+        }
         if let Some(count) = parameter_count(function) {
             let message = format!("`{function}` has no options, and ignores this argument");
             self.report(argument(call, count)?.span(), message, "remove it");
@@ -188,6 +193,34 @@ impl<'a> Checker<'_, '_, '_, 'a> {
             | "within" => self.duration(name, written),
             _ => {}
         }
+    }
+
+    /// Reports a second parameter of a workflow's function or `run` method, unless it has a default.
+    fn single_input(&mut self, body: &'a Expression<'a>) -> Option<()> {
+        let node = match self.script.value(body) {
+            Expression::ClassExpression(class) => class.node_id.get(),
+            _ => self
+                .script
+                .function(body)
+                .or_else(|| self.script.declaration(body))?,
+        };
+        let parameters = match self.script.nodes().kind(node) {
+            AstKind::ArrowFunctionExpression(function) => &function.params,
+            AstKind::Function(function) => &function.params,
+            AstKind::Class(_) => &methods(self.script, node).get("run").copied()?.value.params,
+            _ => return None,
+        };
+        let second = parameters.items.get(1)?;
+        if second.initializer.is_none() {
+            let message =
+                "a workflow has one input, so this parameter is always `undefined`".to_owned();
+            self.report(
+                second.span,
+                message,
+                "take an object, as in `({ id, amount })`",
+            );
+        }
+        Some(())
     }
 
     fn step_options_of_fetch(&mut self, options: &'a Expression<'a>) {
