@@ -2,7 +2,8 @@
 
 import { serve } from "../mocks.js";
 import { SILENT, effects, endOf, paths, run } from "../runs.js";
-import { Offer as WithFallback } from "./offer-fixed.js";
+import { Offer as WithAttempts } from "./offer-attempts.js";
+import { Offer as WithFallback } from "./offer-fallback.js";
 import { Offer } from "./offer.js";
 import { Billing, Budget, Fallback, Fan, Handled, Lookup, Meals, RacedCall, RetryLoop, Stoppable } from "./timeouts.js";
 
@@ -87,11 +88,23 @@ describe("a timeout that the script handles", () => {
   });
 });
 
-test("a fix that adds `otherwise` gives up on the request that has timed out", async () => {
-  const { worker, requests } = await run(Offer, undefined, [SILENT, SILENT], "10s");
-  expect(worker.error.code).toBe("E0361");
-  const sent = requests.length;
-  await worker.resume(WithFallback);
-  await worker.advance("1s");
-  expect([worker.result, requests.length]).toEqual(["none", sent]);
+describe("after a fix of the options of a step that has timed out", () => {
+  async function resumeWith(Fixed) {
+    const { worker } = await run(Offer, undefined, Array(20).fill(SILENT), "10s");
+    expect(worker.error.code).toBe("E0361");
+    await worker.resume(Fixed);
+    return worker;
+  }
+
+  test("the run does not hang if the fix adds `otherwise`", async () => {
+    const worker = await resumeWith(WithFallback);
+    await worker.advance("10m");
+    expect(worker.error.code).toBe("E0361");
+  });
+
+  test("the step continues if the fix adds attempts", async () => {
+    const worker = await resumeWith(WithAttempts);
+    await worker.reply("Http", OK);
+    expect(worker.result).toBe(200);
+  });
 });

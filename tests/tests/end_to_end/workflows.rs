@@ -425,3 +425,30 @@ export const Order = workflow(class {
     let problems = shop.troupe("problems").stdout;
     assert!(!problems.contains("unresolved"), "{problems}");
 }
+
+#[test]
+fn a_decision_is_applied_or_refused_after_a_fix_of_its_step() {
+    const OFFER: &str = "import { service, step, workflow } from 'troupe';
+        export const Offer = workflow(async () => await step('ask', () => service('Bank').ask(), { timeout: 200, OPTIONS }));";
+    let offer = |options| OFFER.replace("OPTIONS", options);
+    let shop = Shop::with_retries(
+        &offer("retry: { attempts: 1 }"),
+        &Options::default(),
+        "requests",
+    );
+    for key in ["1", "2"] {
+        shop.troupe(&format!("start Offer --key {key}"))
+            .expect_code(0);
+        shop.await_status(&format!("Offer/{key}"), "suspended");
+    }
+
+    shop.deploy(&offer("retry: { attempts: 1 }, otherwise: () => 0"))
+        .expect_code(0);
+    shop.troupe("resume Offer/1 --answer 7").expect_code(0);
+    assert_eq!(shop.await_status("Offer/1", "completed")["result"], 7);
+
+    shop.deploy(&offer("retry: { attempts: 5 }")).expect_code(0);
+    let refused = shop.troupe("resume Offer/2 --answer 7").expect_code(1);
+    refused.reports(&["E-not-resumed", "without a decision"]);
+    shop.troupe("resume Offer/2").expect_code(0);
+}

@@ -24,7 +24,7 @@ pub enum Verdict {
         turns: u64,
         /// The run in the new program.
         snapshot: bytes::Bytes,
-        /// The changes to its timers, and the recalls of its calls.
+        /// The changes to its timers.
         effects: Vec<Effect>,
         /// See [`Migrated::is_converted`].
         is_converted: bool,

@@ -50,6 +50,29 @@ impl Tasks {
             })
     }
 
+    /// Returns whether a step waits for an operator's decision.
+    pub(crate) fn awaits_decision(&self) -> bool {
+        let error = |sleep| self.field(self.field(sleep, promise::WAIT)?, wait::DETAIL);
+        let mut sleeps = self
+            .table()
+            .waits
+            .iter()
+            .filter(|open| open.kind == wait::SLEEP);
+        sleeps.any(|open| error(open.promise).is_some())
+    }
+
+    /// Returns the number of open calls that wait for the confirmation of their recall.
+    pub(crate) fn recalled_calls(&self) -> usize {
+        let terms = |call| self.node(self.field(call, promise::WAIT)?);
+        let all = self
+            .table()
+            .calls
+            .iter()
+            .filter_map(|call| terms(call.promise));
+        all.filter(|terms| terms.slot(wait::DETAIL).as_text().is_some())
+            .count()
+    }
+
     /// Iterates over the terms and the error of each backoff.
     fn backoff_nodes(&self) -> impl Iterator<Item = (&HeapNode, &HeapNode)> {
         let sleeps = self

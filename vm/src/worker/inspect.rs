@@ -93,6 +93,13 @@ impl Worker {
                 .is_some_and(|(all, name)| all.iter().any(|it| *name == **it))
     }
 
+    /// Returns whether a step waits for an operator's decision.
+    pub fn awaits_decision(&self) -> bool {
+        self.tasks
+            .as_deref()
+            .is_some_and(crate::tasks::Tasks::awaits_decision)
+    }
+
     /// Returns whether a run that fails on a reply could make the request again. Before edition 3, only a retry can.
     pub fn can_repeat_request(&self, program: &Program) -> bool {
         let has_last_try = |tasks: &crate::tasks::Tasks| {

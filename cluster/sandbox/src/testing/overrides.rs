@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use transport::Address;
-use vm::reactive::{Part, undefined_update};
+use vm::reactive::{Part, SourceUpdate, undefined_update};
 use vm::{CallId, Data};
 
 /// A handle to the values that a test has set. Clones share the same values.
@@ -60,7 +60,12 @@ impl SourceOverrides {
         let content = self.0.lock();
         let parts = content.value.get(source);
         let value = parts.and_then(|parts| parts.get(part));
-        value.cloned().unwrap_or_else(undefined_update)
+        match (value, part) {
+            (Some(value), _) => value.clone(),
+            // A getter has no value until the test sets it.
+            (None, Part::Query { .. }) => SourceUpdate::default().to_data(),
+            (None, _) => undefined_update(),
+        }
     }
 
     pub(super) fn store_caller(&self, call: CallId, caller: &Address) {

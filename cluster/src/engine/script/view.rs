@@ -99,6 +99,10 @@ impl<'a> RunView<'a> {
         self.read(|_, worker| worker.undoes())
     }
 
+    pub(crate) fn awaits_decision(self) -> bool {
+        self.read(|_, worker| worker.awaits_decision())
+    }
+
     pub(crate) fn can_repeat_request(self) -> bool {
         self.read(|program, worker| worker.can_repeat_request(program))
     }

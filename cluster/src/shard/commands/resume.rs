@@ -74,6 +74,17 @@ fn resume(
             format!("{target} cannot migrate to the deployed program, and stays suspended");
         return Ok(Some(Rejection::new(codes::NOT_RESUMED, message)));
     }
+    // Earlier versions drop such a decision.
+    if decision.is_some()
+        && workers.routing.records.semantics.reports_resumability()
+        && workers.has_lost_deciding_step(target)?
+    {
+        let message = format!(
+            "{target} has migrated to code in which its step tries again instead of waiting for a decision, and stays \
+             suspended; resume it without a decision, or settle its request with `troupe calls`"
+        );
+        return Ok(Some(Rejection::new(codes::NOT_RESUMED, message)));
+    }
     workers.pause(target, false)?;
     let decision = decision
         .cloned()

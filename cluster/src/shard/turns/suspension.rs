@@ -63,6 +63,29 @@ impl Workers {
         Ok(())
     }
 
+    /// Returns whether a migration has replaced the step that suspended a run with one that takes no decision.
+    pub(crate) fn has_lost_deciding_step(&mut self, address: &Address) -> Result<bool, ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(false);
+        };
+        let codes = [
+            vm::codes::RETRIES_EXHAUSTED,
+            vm::codes::IN_DOUBT,
+            vm::codes::CHANGED_RETRY,
+        ];
+        let error = instance.record.error.as_ref();
+        let is_from_step = error.is_some_and(|error| codes.iter().any(|it| it.code == error.code));
+        // A kept input takes the decision itself.
+        let mut is_lost =
+            is_from_step && self.routing.records.kept_input(&instance.record)?.is_none();
+        if is_lost {
+            self.routing.load_run(&mut instance)?;
+            is_lost = !instance.view().awaits_decision();
+        }
+        self.cache.put(handle, instance);
+        Ok(is_lost)
+    }
+
     /// Resumes a run if it is suspended. The kept input is delivered at once, so that the operator sees its result.
     /// A run of edition 3 first receives the operator's decision, which may be `null`.
     pub(crate) fn end_suspension(

@@ -42,7 +42,6 @@ mod waits;
 mod workflows;
 
 pub(super) use handlers::RUN;
-pub(super) use recalls::{CONFIRMATION_MS, is_recalled};
 
 pub use host::tree_command_message;
 

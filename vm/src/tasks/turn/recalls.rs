@@ -5,8 +5,6 @@
 
 use super::Scheduler;
 use crate::protocol::{CallId, Effect, Intent};
-use crate::tasks::Tasks;
-use crate::tasks::table::Call;
 use js::codes;
 use js::data::value::{HeapId, Value};
 use js::data::{Data, ErrorKind};
@@ -14,19 +12,10 @@ use js::error::Trap;
 use js::image::layout::{promise, wait};
 
 /// How long a recalled call waits for a shard that may be unavailable. Its request then counts as sent.
-pub(in crate::tasks) const CONFIRMATION_MS: u64 = 30_000;
+const CONFIRMATION_MS: u64 = 30_000;
 
 /// The slot with the error code of a recalled call. Such a call is not retried, so it needs no `unless`.
 const CODE: usize = wait::DETAIL;
-
-/// Returns whether a stored run has recalled a call.
-pub(in crate::tasks) fn is_recalled(tasks: &Tasks, call: &Call) -> bool {
-    let terms = tasks
-        .node(call.promise)
-        .and_then(|it| it.slot(promise::WAIT).as_node());
-    let terms = terms.and_then(|terms| tasks.node(terms));
-    terms.is_some_and(|terms| terms.slot(CODE).as_text().is_some())
-}
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn records_releases(&self) -> bool {

@@ -176,9 +176,16 @@ impl<'a> TaskChecker<'a> {
         evidence: &Evidence<'_>,
     ) -> (Result<Move, Blocker>, Vec<Finding>) {
         let (actual, replay) = (run.tasks.table(), &evidence.replay);
+        // With new options such as `otherwise`, a replay can give up on an open request. It has only pretended to recall
+        // and report it, so the run is relinked, and its step keeps the options with which it began.
+        let has_unsent_recall = (evidence.replayed())
+            .is_some_and(|replayed| replayed.tasks.recalled_calls() > run.tasks.recalled_calls());
         let adopt = || {
+            if has_unsent_recall {
+                return None;
+            }
             let adopted = replay
-                .adopt(run.core, run.tasks)
+                .adopt(run.core, actual)
                 .filter(|_| evidence.is_adoptable && !self.is_placed_elsewhere(run, evidence))?;
             adopted
                 .tasks
@@ -197,7 +204,11 @@ impl<'a> TaskChecker<'a> {
         let outcome = adopted.map(Ok).unwrap_or_else(|| {
             let relinked = self.relink(run, evidence.replayed()).and_then(|moved| {
                 let is_there = evidence.replayed().is_some_and(|replayed| {
-                    self.units[1].waits_of(replayed.tasks) == self.units[1].waits_of(&moved.tasks)
+                    let of_replay = self.units[1].waits_of(replayed.tasks);
+                    let of_run = self.units[1].waits_of(&moved.tasks);
+                    // With more attempts, the replay is also still inside the function of the step.
+                    of_replay == of_run
+                        || (has_unsent_recall && of_run.iter().all(|it| of_replay.contains(it)))
                 });
                 if is_there || self.is_placed() {
                     Ok(Move::Relinked(moved))

@@ -195,7 +195,7 @@ impl<'a> Checker<'_, '_, '_, 'a> {
         }
     }
 
-    /// Reports a second parameter of a workflow's function or `run` method, unless it has a default.
+    /// Reports a second parameter of a workflow's function or `run` method, unless it is optional.
     fn single_input(&mut self, body: &'a Expression<'a>) -> Option<()> {
         let node = match self.script.value(body) {
             Expression::ClassExpression(class) => class.node_id.get(),
@@ -211,7 +211,7 @@ impl<'a> Checker<'_, '_, '_, 'a> {
             _ => return None,
         };
         let second = parameters.items.get(1)?;
-        if second.initializer.is_none() {
+        if second.initializer.is_none() && !second.optional {
             let message =
                 "a workflow has one input, so this parameter is always `undefined`".to_owned();
             self.report(

@@ -189,8 +189,7 @@ impl Replay<'_> {
     }
 
     /// Returns the replay as a run, unless it holds the address of a child that does not exist.
-    pub(crate) fn adopt(&self, core: &RunCore, run: &Tasks) -> Option<Adopted> {
-        let actual = run.table();
+    pub(crate) fn adopt(&self, core: &RunCore, actual: &Table) -> Option<Adopted> {
         let mut children = self.pairs.iter().filter(|(old, _)| old.form == Form::Child);
         if self.run.core.spawns > core.spawns || children.any(|(old, new)| old.to != new.to) {
             return None;
@@ -210,7 +209,6 @@ impl Replay<'_> {
             .fold(core.timers, u64::max);
         let (mut effects, deadlines) = self.adopt_alarms(&mut table, actual, &mut core);
         adopt_calls(&mut table, actual, &mut numbers)?;
-        effects.extend(self.adopt_recalls(&mut table, run, &mut core));
         self.adopt_keys(&mut table, actual);
         table.adopt_anchors(actual);
         if !deadlines.is_empty() || numbers.known.iter().any(|(new, old)| new != old) {

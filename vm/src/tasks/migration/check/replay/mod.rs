@@ -7,7 +7,6 @@
 
 mod adopt;
 mod alarms;
-mod recalls;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -61,8 +60,6 @@ pub(super) struct Replay<'a> {
     pub(super) pairs: Vec<(&'a Action, Action)>,
     /// The number in the replay for the sequence number of each call of the run.
     calls: BTreeMap<u64, u64>,
-    /// The errors with which the replay has recalled calls, by their sequence numbers.
-    recalls: BTreeMap<u64, Data>,
     alarms: BTreeMap<u64, Alarm>,
     /// The alarms of the run that have fired.
     fired: BTreeSet<u64>,
@@ -111,7 +108,6 @@ impl<'a> Replay<'a> {
             unpaired,
             pairs: Vec::new(),
             calls: BTreeMap::new(),
-            recalls: BTreeMap::new(),
             alarms: BTreeMap::new(),
             fired: BTreeSet::new(),
             held: VecDeque::new(),
@@ -323,7 +319,6 @@ impl<'a> Replay<'a> {
                 self.skip(&action);
             }
         }
-        self.note_recalls(&turn.effects);
         self.confirm_old_recalls(&turn.effects);
         self.divergence.is_some()
             || (turn.outcome != Outcome::Deferred && !turn.notes.contains(&Note::Dropped))
