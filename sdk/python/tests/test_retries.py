@@ -38,6 +38,11 @@ def test_retries_keep_their_key_across_nodes(connect, mock, dead_url):
     assert second.requests[-1].headers["Idempotency-Key"] not in keys
 
 
+def test_a_write_goes_to_another_node_if_a_disk_is_full(connect, mock):
+    nodes = [mock(problem(507, "E-disk-full")).url, mock(ACCEPTED).url]
+    assert connect(nodes).worker("W", "k").send(1)["message"] == "m1"
+
+
 def test_a_decision_is_not_repeated_once_it_may_have_been_applied(connect, mock):
     node = mock(problem(503, "E-not-ready"), DROP, RUN)
     with pytest.raises(troupe.OutcomeUnknown, match="describe"):
@@ -66,7 +71,7 @@ LATER = {"Retry_After": "3600"}
         ([problem(429, "E-busy", **LATER)], troupe.Unavailable, "E-busy"),
         ([problem(503, "E-not-ready", **LATER)], troupe.Unavailable, "E-not-ready"),
         ([problem(503, "E-unavailable", **LATER)], troupe.Unavailable, "E-unavailable"),
-        ([problem(507, "E-disk-full")], troupe.TroupeError, "E-disk-full"),
+        ([problem(507, "E-disk-full", **LATER)], troupe.Unavailable, "E-disk-full"),
         ([problem(401, "E-unknown-client")], troupe.TroupeError, "E-unknown-client"),
         ([(404, b"<html>")], troupe.TroupeError, "E-bad-response"),
         ([(200, b"<html>")], troupe.TroupeError, "E-bad-response"),

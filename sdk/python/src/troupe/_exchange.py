@@ -35,7 +35,7 @@ _RESPONSE_SECONDS = 15.0
 _WARNING_SECONDS = 2.0
 # A long poll that fails sooner than this was rejected, not cut.
 _CUT_SECONDS = 0.2
-RETRYABLE = {408, 429, 502, 503, 504, 520, 521, 522, 523, 524}
+RETRYABLE = {408, 429, 502, 503, 504, 507, 520, 521, 522, 523, 524}
 # The node holds a wait for a message this long; the other waits are shorter, to notice a hung node sooner.
 MESSAGE_WAIT_SECONDS = 60.0
 POLL_SECONDS = 20.0
