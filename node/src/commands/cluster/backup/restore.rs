@@ -147,6 +147,7 @@ fn print_restored(
         restored.name,
         quoted_data = output::shell_word(&data)
     ));
+    output::line("also pass its usual settings, such as --bus and --secrets");
     if restored.is_paused {
         output::line(
             "it starts paused: review its requests with `troupe cluster requests`, then run `troupe cluster resume`",
