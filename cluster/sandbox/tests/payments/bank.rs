@@ -9,6 +9,7 @@ use sandbox::ExternalServices;
 use transport::MessageId;
 use vm::Data;
 
+use crate::payments::driver::TimedBank;
 use crate::payments::random::Random;
 
 /// The money that has moved for one payment id.
@@ -95,8 +96,24 @@ impl Bank {
         }
     }
 
-    /// Performs a request that was in progress, and returns its reply.
-    pub(crate) fn perform(&mut self, pending: Pending) -> Option<(MessageId, RequestEvent)> {
+    pub(crate) fn drop_connections(&mut self) {
+        self.pending
+            .values_mut()
+            .for_each(|pending| pending.reply_to = None);
+    }
+}
+
+impl TimedBank for Bank {
+    fn set_time(&mut self, now_ms: u64) {
+        self.now_ms = now_ms;
+    }
+
+    fn next_due_ms(&self) -> Option<u64> {
+        self.pending.keys().next().map(|(due_ms, _)| *due_ms)
+    }
+
+    fn perform_next(&mut self) -> Option<(MessageId, RequestEvent)> {
+        let (_, pending) = self.pending.pop_first()?;
         let operation = self.operations.get_mut(&pending.key).unwrap();
         let (name, id) = parse(&operation.request);
         let account = self.accounts.entry(id).or_default();
@@ -117,12 +134,6 @@ impl Bank {
         pending
             .reply_to
             .map(|to| (to.stamp.id, response(&to, status)))
-    }
-
-    pub(crate) fn drop_connections(&mut self) {
-        self.pending
-            .values_mut()
-            .for_each(|pending| pending.reply_to = None);
     }
 }
 

@@ -16,6 +16,7 @@ mod bank;
 )]
 #[path = "../../../../tests/src/budget.rs"]
 mod budget;
+mod driver;
 mod generate;
 mod keys;
 mod random;

@@ -1,21 +1,19 @@
 //! Runs the orders of a script against the bank, through cancellations, failovers, fixes, a migration and a restore.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use cluster::query::{self, InstanceView};
 use cluster::record::{DisplayStatus, InstanceStatus};
 use sandbox::{Address, Backup, Event, Namespace, Sandbox, Settings};
 use vm::Semantics;
-use vm::migration::{AcceptedRisks, Plan};
-use vm::{BuildLimits, Data, Program};
+use vm::{Data, Program};
 
 use crate::payments::bank::Bank;
+use crate::payments::driver::{self, ACTIVE_MS};
 use crate::payments::generate::{BUG, Script};
 use crate::payments::random::Random;
 
-/// The operator and the clients act within this time.
-const ACTIVE_MS: u64 = 5_000;
 const END_MS: u64 = 1_000 * 24 * 60 * 60 * 1000;
 
 #[derive(Clone, Copy, Debug)]
@@ -49,20 +47,8 @@ pub(crate) struct World {
     pub snapshots: blake3::Hasher,
 }
 
-pub(crate) fn compile(text: &str) -> Program {
-    let files = [
-        ("orders.js", text),
-        (
-            "node_modules/pay/package.json",
-            r#"{ "name": "pay", "type": "module" }"#,
-        ),
-        ("node_modules/pay/index.js", include_str!("library.js")),
-    ];
-    let files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text.to_owned())));
-    let compiled = compiler::compile_files("orders.js", &files, &BuildLimits::default());
-    compiled
-        .unwrap_or_else(|error| panic!("{text}\n{:?}", error.diagnostics))
-        .program
+fn compile(text: &str) -> Program {
+    driver::compile(text, include_str!("library.js"), &[])
 }
 
 fn schedule(random: &mut Random, orders: usize) -> Vec<(u64, Action)> {
@@ -81,16 +67,7 @@ fn schedule(random: &mut Random, orders: usize) -> Vec<(u64, Action)> {
         actions.push((random.below(ACTIVE_MS), Action::FailOver));
     }
     if random.one_in(3) {
-        let backup_ms = random.below(ACTIVE_MS / 2);
-        let restore_ms = backup_ms + random.below(ACTIVE_MS);
-        // Clients and the operator repeat the requests that the restore has lost.
-        let is_lost = |(at_ms, _): &&(u64, Action)| (backup_ms + 1..=restore_ms).contains(at_ms);
-        let lost: Vec<_> = actions.iter().filter(is_lost).copied().collect();
-        actions.extend([(backup_ms, Action::BackUp), (restore_ms, Action::Restore)]);
-        actions.extend(
-            lost.into_iter()
-                .map(|(at_ms, action)| (at_ms + restore_ms - backup_ms, action)),
-        );
+        driver::schedule_restore(&mut actions, random, Action::BackUp, Action::Restore);
     }
     actions.sort_by_key(|(at_ms, _)| *at_ms);
     actions
@@ -128,7 +105,7 @@ impl World {
             world.sandbox.enable_validation();
             world.sandbox.disable_cache();
         }
-        world.deploy(0);
+        driver::deploy(&mut world.sandbox, &world.programs[0]);
         for (at_ms, action) in world.actions.clone() {
             world.advance(at_ms);
             world = world.act(action, at_ms);
@@ -143,15 +120,6 @@ impl World {
             world.advance(at_ms);
         }
         world
-    }
-
-    fn deploy(&mut self, version: usize) {
-        let program = &self.programs[version];
-        let names: Vec<&str> = program
-            .workers()
-            .map(|worker| worker.name.as_str())
-            .collect();
-        self.sandbox.deploy(program, &names).unwrap();
     }
 
     fn address(&self, order: usize) -> Address {
@@ -215,26 +183,14 @@ impl World {
     }
 
     fn migrate(&mut self) {
-        self.deploy(1);
-        let (old, new) = (&self.programs[0], &self.programs[1]);
+        driver::deploy(&mut self.sandbox, &self.programs[1]);
+        let old = &self.programs[0];
         for address in self.instances().into_iter().map(|view| view.address) {
             let view = query::instance(self.sandbox.state(), &address)
                 .unwrap()
                 .unwrap();
             if view.status == InstanceStatus::Running && view.program.0 == old.hash().0 {
-                let plan = Plan::new(old, new, &view.worker, AcceptedRisks::default()).unwrap();
-                let checked = self
-                    .sandbox
-                    .check_migration(&view, new, &plan)
-                    .unwrap()
-                    .unwrap();
-                let has_moved = self
-                    .sandbox
-                    .apply_migration(&view, &plan, &checked)
-                    .unwrap();
-                if let Err(reason) = checked.outcome {
-                    println!("{address} stays: {reason}: {:?}", checked.differences);
-                }
+                let has_moved = driver::migrate(&mut self.sandbox, &self.programs, &view);
                 self.migrated[usize::from(!has_moved)] += 1;
             }
         }
@@ -255,44 +211,14 @@ impl World {
                     &self.script.lines.join("\n").replace(BUG[0], BUG[1]),
                 ));
             }
-            self.deploy(1);
-            let plan = Plan::new(
-                &self.programs[0],
-                &self.programs[1],
-                &view.worker,
-                AcceptedRisks::default(),
-            );
-            self.resumed += u64::from(
-                self.sandbox
-                    .resume(&view.address, Some(&plan.unwrap()))
-                    .is_ok(),
-            );
+            driver::deploy(&mut self.sandbox, &self.programs[1]);
+            let plan = driver::plan(&self.programs, &view);
+            self.resumed += u64::from(self.sandbox.resume(&view.address, Some(&plan)).is_ok());
         }
     }
 
     fn advance(&mut self, until_ms: u64) {
-        loop {
-            let bank_ms = self
-                .sandbox
-                .services()
-                .pending
-                .keys()
-                .next()
-                .map(|(due_ms, _)| *due_ms);
-            let due = bank_ms.into_iter().chain(self.sandbox.next_due_ms()).min();
-            let now_ms = due.unwrap_or(until_ms).min(until_ms);
-            self.sandbox.services_mut().now_ms = now_ms;
-            self.sandbox.advance(now_ms).unwrap();
-            if bank_ms == Some(now_ms) {
-                let bank = self.sandbox.services_mut();
-                let (_, pending) = bank.pending.pop_first().unwrap();
-                if let Some((request, reply)) = bank.perform(pending) {
-                    self.sandbox.report(request, reply).unwrap();
-                }
-            } else if now_ms == until_ms {
-                break;
-            }
-        }
+        driver::advance(&mut self.sandbox, until_ms);
         for event in self.sandbox.take_events() {
             if let Event::Sent { intent, .. } = &event {
                 self.keys.extend(intent.step_key());
@@ -319,10 +245,6 @@ impl World {
     }
 
     pub(crate) fn worker(&self, view: &InstanceView) -> vm::Worker {
-        let program = self
-            .programs
-            .iter()
-            .find(|program| program.hash().0 == view.program.0);
-        cluster::engine::script::run(program.unwrap(), view.snapshot.as_ref().unwrap()).unwrap()
+        driver::worker(&self.programs, view)
     }
 }

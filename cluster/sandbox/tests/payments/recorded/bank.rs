@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use transport::MessageId;
 use vm::{Data, Limits};
 
+use super::super::driver::TimedBank;
 use super::super::random::Random;
 
 pub(super) const HOUR_MS: u64 = 60 * 60 * 1000;
@@ -115,50 +116,6 @@ impl Bank {
         self.pending.values_mut().for_each(|(_, to)| *to = None);
     }
 
-    /// Performs the operation that is due first, and returns its reply.
-    pub(super) fn perform_next(&mut self) -> Option<(MessageId, RequestEvent)> {
-        let ((_, number), (key, reply_to)) = self.pending.pop_first()?;
-        let Some(Operation { path, body, .. }) = self.operations.get(&key) else {
-            return reply_to.map(|to| (to.stamp.id, no_response(&to, true)));
-        };
-        let id = body["id"].as_u64().unwrap();
-        let (account, name) = (
-            self.accounts.entry(id).or_default(),
-            path.rsplit('/').next().unwrap(),
-        );
-        let intent = path.split('/').nth(1);
-        let answer = match name {
-            "charges" if intent.is_some_and(|it| !self.intents.contains(it)) => (404, json!({})),
-            "charges" if id % 10 == 5 => (402, json!({})),
-            "charges" => {
-                account.charges.insert(number);
-                (200, json!({ "id": id, "charge": number }))
-            }
-            "refunds" if !account.charges.remove(&body["charge"].as_u64().unwrap()) => {
-                (404, json!({}))
-            }
-            "shipments" if self.random.one_in(6) => (402, json!({})),
-            "model" if body["done"] != 3 => {
-                (200, json!({ "tool": id + body["done"].as_u64().unwrap() }))
-            }
-            _ => {
-                self.intents.extend(intent.map(str::to_owned));
-                (200, json!({}))
-            }
-        };
-        account.has_refused |= answer.0 == 402;
-        if answer.0 == 200 {
-            account
-                .performed
-                .insert(format!("{path} {}", body["done"]), answer.1.clone());
-        }
-        account
-            .log
-            .push(format!("{} performed {path}: {answer:?}", self.now_ms));
-        self.operations.get_mut(&key).unwrap().answer = Some(answer.clone());
-        reply_to.map(|to| (to.stamp.id, response(&to, answer)))
-    }
-
     /// Answers the requests that need no key, or that have stale credentials.
     fn answer_at_once(&mut self, path: &str, headers: &Value) -> Option<(u16, Value)> {
         let time = |text: &str| text.rsplit('-').next()?.parse::<u64>().ok();
@@ -232,6 +189,59 @@ impl Bank {
             "crashed" => response(dispatch, (500, json!({}))),
             _ => RequestEvent::Working { for_ms: 60_000 },
         }
+    }
+}
+
+impl TimedBank for Bank {
+    fn set_time(&mut self, now_ms: u64) {
+        self.now_ms = now_ms;
+    }
+
+    fn next_due_ms(&self) -> Option<u64> {
+        self.pending.keys().next().map(|(due_ms, _)| *due_ms)
+    }
+
+    fn perform_next(&mut self) -> Option<(MessageId, RequestEvent)> {
+        let ((_, number), (key, reply_to)) = self.pending.pop_first()?;
+        let Some(Operation { path, body, .. }) = self.operations.get(&key) else {
+            return reply_to.map(|to| (to.stamp.id, no_response(&to, true)));
+        };
+        let id = body["id"].as_u64().unwrap();
+        let (account, name) = (
+            self.accounts.entry(id).or_default(),
+            path.rsplit('/').next().unwrap(),
+        );
+        let intent = path.split('/').nth(1);
+        let answer = match name {
+            "charges" if intent.is_some_and(|it| !self.intents.contains(it)) => (404, json!({})),
+            "charges" if id % 10 == 5 => (402, json!({})),
+            "charges" => {
+                account.charges.insert(number);
+                (200, json!({ "id": id, "charge": number }))
+            }
+            "refunds" if !account.charges.remove(&body["charge"].as_u64().unwrap()) => {
+                (404, json!({}))
+            }
+            "shipments" if self.random.one_in(6) => (402, json!({})),
+            "model" if body["done"] != 3 => {
+                (200, json!({ "tool": id + body["done"].as_u64().unwrap() }))
+            }
+            _ => {
+                self.intents.extend(intent.map(str::to_owned));
+                (200, json!({}))
+            }
+        };
+        account.has_refused |= answer.0 == 402;
+        if answer.0 == 200 {
+            account
+                .performed
+                .insert(format!("{path} {}", body["done"]), answer.1.clone());
+        }
+        account
+            .log
+            .push(format!("{} performed {path}: {answer:?}", self.now_ms));
+        self.operations.get_mut(&key).unwrap().answer = Some(answer.clone());
+        reply_to.map(|to| (to.stamp.id, response(&to, answer)))
     }
 }
 

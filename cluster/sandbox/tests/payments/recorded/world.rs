@@ -9,15 +9,14 @@ use cluster::query::{self, InstanceView};
 use cluster::record::{DisplayStatus, InstanceStatus};
 use sandbox::{Address, Backup, Event, Namespace, Sandbox, Settings};
 use serde_json::{Value, json};
-use vm::migration::{AcceptedRisks, Plan};
-use vm::{BuildLimits, Data, Program};
+use vm::{Data, Program};
 
+use super::super::driver::{self, ACTIVE_MS};
 use super::super::random::Random;
 use super::bank::{Bank, HOUR_MS, data};
 use super::generate::{self, BUG, Kind, MONTHS, Order};
 
 const DAY_MS: u64 = 24 * HOUR_MS;
-const ACTIVE_MS: u64 = 5_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
@@ -52,19 +51,9 @@ fn compile(text: &str, retries: &str) -> Program {
     let manifest = json!({ "edition": 3, "retries": retries }).to_string();
     let files = [
         ("troupe.project.json", manifest.as_str()),
-        ("orders.js", text),
         ("parts.js", include_str!("parts.js")),
-        (
-            "node_modules/pay/package.json",
-            r#"{ "name": "pay", "type": "module" }"#,
-        ),
-        ("node_modules/pay/index.js", include_str!("library.js")),
     ];
-    let files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text.to_owned())));
-    let compiled = compiler::compile_files("orders.js", &files, &BuildLimits::default());
-    compiled
-        .unwrap_or_else(|error| panic!("{text}\n{:?}", error.diagnostics))
-        .program
+    driver::compile(text, include_str!("library.js"), &files)
 }
 
 fn schedule(random: &mut Random, orders: &[Order]) -> Vec<(u64, Action)> {
@@ -86,16 +75,7 @@ fn schedule(random: &mut Random, orders: &[Order]) -> Vec<(u64, Action)> {
         actions.extend(random.one_in(3).then(|| (random.below(ACTIVE_MS), action)));
     }
     if random.one_in(5) {
-        let backup_ms = random.below(ACTIVE_MS / 2);
-        let restore_ms = backup_ms + random.below(ACTIVE_MS);
-        // Clients repeat the requests that the restore has lost.
-        let is_lost = |(at_ms, _): &&(u64, Action)| (backup_ms + 1..=restore_ms).contains(at_ms);
-        let lost: Vec<_> = actions.iter().filter(is_lost).copied().collect();
-        actions.extend([(backup_ms, Action::BackUp), (restore_ms, Action::Restore)]);
-        actions.extend(
-            lost.into_iter()
-                .map(|(at_ms, action)| (at_ms + restore_ms - backup_ms, action)),
-        );
+        driver::schedule_restore(&mut actions, random, Action::BackUp, Action::Restore);
     }
     actions.extend((1..=140).map(|visit| (visit * 3 * DAY_MS, Action::Operate)));
     actions.sort_by_key(|(at_ms, _)| *at_ms);
@@ -142,21 +122,12 @@ impl World {
             world.sandbox.enable_validation();
             world.sandbox.disable_cache();
         }
-        world.deploy(0);
+        driver::deploy(&mut world.sandbox, &world.programs[0]);
         for (at_ms, action) in actions {
             world.advance(at_ms);
             world = world.act(action, at_ms);
         }
         world
-    }
-
-    fn deploy(&mut self, version: usize) {
-        let program = &self.programs[version];
-        let names: Vec<&str> = program
-            .workers()
-            .map(|worker| worker.name.as_str())
-            .collect();
-        self.sandbox.deploy(program, &names).unwrap();
     }
 
     pub(super) fn view(&self, address: &str) -> Option<InstanceView> {
@@ -213,18 +184,8 @@ impl World {
         }
     }
 
-    fn plan(&self, view: &InstanceView) -> Plan {
-        Plan::new(
-            &self.programs[0],
-            &self.programs[1],
-            &view.worker,
-            AcceptedRisks::default(),
-        )
-        .unwrap()
-    }
-
     fn migrate(&mut self) {
-        self.deploy(1);
+        driver::deploy(&mut self.sandbox, &self.programs[1]);
         for order in 0..self.orders.len() {
             let view = self.view(&format!("{}/1", self.orders[order].name));
             let is_old = |view: &InstanceView| {
@@ -232,22 +193,7 @@ impl World {
                     && view.program.0 == self.programs[0].hash().0
             };
             if let Some(view) = view.filter(is_old) {
-                let plan = self.plan(&view);
-                let checked = self
-                    .sandbox
-                    .check_migration(&view, &self.programs[1], &plan)
-                    .unwrap()
-                    .unwrap();
-                let has_moved = self
-                    .sandbox
-                    .apply_migration(&view, &plan, &checked)
-                    .unwrap();
-                if let Err(reason) = checked.outcome {
-                    println!(
-                        "{} stays: {reason}: {:?}",
-                        view.address, checked.differences
-                    );
-                }
+                let has_moved = driver::migrate(&mut self.sandbox, &self.programs, &view);
                 self.migrated[usize::from(!has_moved)] += 1;
             }
         }
@@ -313,8 +259,8 @@ impl World {
                 "E0361" => (None, None),
                 "E0362" | "E0364" => (None, Some(data(&self.decision(&error.message)))),
                 "E0301" if view.program.0 == self.programs[0].hash().0 => {
-                    self.deploy(1);
-                    (Some(self.plan(&view)), None)
+                    driver::deploy(&mut self.sandbox, &self.programs[1]);
+                    (Some(driver::plan(&self.programs, &view)), None)
                 }
                 _ => return self.cancel(order),
             };
@@ -329,26 +275,7 @@ impl World {
     }
 
     fn advance(&mut self, until_ms: u64) {
-        loop {
-            let bank_ms = self
-                .sandbox
-                .services()
-                .pending
-                .keys()
-                .next()
-                .map(|(due_ms, _)| *due_ms);
-            let due = bank_ms.into_iter().chain(self.sandbox.next_due_ms()).min();
-            let now_ms = due.unwrap_or(until_ms).min(until_ms);
-            self.sandbox.services_mut().now_ms = now_ms;
-            self.sandbox.advance(now_ms).unwrap();
-            if bank_ms == Some(now_ms) {
-                if let Some((request, reply)) = self.sandbox.services_mut().perform_next() {
-                    self.sandbox.report(request, reply).unwrap();
-                }
-            } else if now_ms == until_ms {
-                break;
-            }
-        }
+        driver::advance(&mut self.sandbox, until_ms);
         for event in self.sandbox.take_events() {
             if let Event::Sent { message, .. } = event {
                 self.paid.extend(
@@ -370,11 +297,6 @@ impl World {
     }
 
     pub(super) fn worker(&self, view: &InstanceView) -> vm::Worker {
-        let program = self
-            .programs
-            .iter()
-            .find(|program| program.hash().0 == view.program.0)
-            .unwrap();
-        cluster::engine::script::run(program, view.snapshot.as_ref().unwrap()).unwrap()
+        driver::worker(&self.programs, view)
     }
 }
