@@ -17,7 +17,8 @@ import { curl, troupe } from "../../lib/command";
 import { formatCount, plural } from "../../lib/format";
 import { usePathParams } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
-import { ACTIONS, type Batch, batchTitle, cancelBatch, useApplyDryRun, useBatch } from "../instances/bulk/batch";
+import { ACTIONS } from "../instances/bulk/actions";
+import { type Batch, batchTitle, cancelBatch, EFFECTS, useApplyDryRun, useBatch } from "../instances/bulk/batch";
 import { Examples } from "../instances/bulk/Examples";
 import { FilterSummary } from "../instances/filters/FilterSummary";
 import { BatchProgress, BatchStatus } from "./BatchStatus";
@@ -47,7 +48,7 @@ function Actions({ batch }: { batch: Batch }): ReactElement | null {
   if (!batch.dry_run || batch.status !== "completed" || batch.selected === 0) return null;
   // A decision is confirmed where its requests are listed: on the command line or through the API.
   if (batch.decision) return null;
-  const { icon, danger, effect } = ACTIONS[batch.action];
+  const { icon, danger } = ACTIONS[batch.action];
   const label = batchTitle({ ...batch, dry_run: false });
   return (
     <ActionButton
@@ -56,7 +57,7 @@ function Actions({ batch }: { batch: Batch }): ReactElement | null {
       permission="operate"
       command={curl("POST", "/v1/batches", { action: batch.action, selection: batch.id })}
       onAction={() => apply.mutateAsync(batch)}
-      confirm={{ title: `${label}?`, body: effect }}
+      confirm={{ title: `${label}?`, body: EFFECTS[batch.action] }}
       danger={danger}
     />
   );
@@ -100,7 +101,7 @@ function Details({ batch }: { batch: Batch }): ReactElement {
             batch.selected > 0 && { label: "Instances", value: <Examples batch={batch} /> },
             {
               label: "Effect",
-              value: batch.dry_run ? "None. A dry run only selects instances." : ACTIONS[batch.action].effect,
+              value: batch.dry_run ? "None. A dry run only selects instances." : EFFECTS[batch.action],
             },
             { label: "Started", value: <Time ms={batch.started_ms} mode="datetime" /> },
             { label: "Started by", value: batch.started_by },

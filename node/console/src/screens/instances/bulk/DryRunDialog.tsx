@@ -7,7 +7,8 @@ import { ErrorAlert } from "../../../components/ErrorAlert";
 import { Facts } from "../../../components/Facts";
 import { plural } from "../../../lib/format";
 import { FilterSummary } from "../filters/FilterSummary";
-import { ACTIONS, type Batch, batchCommand, type BatchTarget, cancelBatch, useApplyDryRun, useBatch } from "./batch";
+import { ACTIONS } from "./actions";
+import { type Batch, batchCommand, type BatchTarget, cancelBatch, EFFECTS, useApplyDryRun, useBatch } from "./batch";
 import { Examples } from "./Examples";
 
 function DryRunResult({ batch }: { batch: Batch }): ReactElement {
@@ -39,7 +40,7 @@ export default function DryRunDialog({ dryRun, onClose }: { dryRun: DryRun; onCl
   const query = useBatch(dryRun.batch.id);
   const batch = query.data ?? dryRun.batch;
   const apply = useApplyDryRun();
-  const { label, danger, effect } = ACTIONS[batch.action];
+  const { label, danger } = ACTIONS[batch.action];
   const isReady = batch.status === "completed" && batch.selected > 0;
   const repeated = Object.entries(batch.repeated_calls ?? {}).map(([call, count]) => `${call} × ${count}`);
   const close = (): void => {
@@ -68,7 +69,7 @@ export default function DryRunDialog({ dryRun, onClose }: { dryRun: DryRun; onCl
           items={[
             { label: "Filter", value: <FilterSummary filter={batch.filter} /> },
             isReady && { label: "Instances", value: <Examples batch={batch} /> },
-            { label: "Effect", value: effect },
+            { label: "Effect", value: EFFECTS[batch.action] },
             repeated.length > 0 && {
               label: "Repeated calls",
               value: repeated.join(", ") + (batch.selected > 100 ? " (in the first 100 instances)" : ""),

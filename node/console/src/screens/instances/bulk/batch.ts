@@ -1,6 +1,5 @@
-// The actions of a batch, its command line, and the requests that follow and apply it.
+// The effects of a batch, its command line, and the requests that follow and apply it.
 import { useQuery, type UseMutationResult, type UseQueryResult } from "@tanstack/react-query";
-import { Ban, Check, Eraser, type LucideIcon, OctagonX, Pause, Play, RotateCcw, RotateCw } from "lucide-react";
 import { api, type Schemas } from "../../../api/client";
 import { POLL_MS } from "../../../api/queries";
 import { useAction } from "../../../api/useAction";
@@ -9,68 +8,27 @@ import { plural } from "../../../lib/format";
 import { useGo } from "../../../lib/navigation";
 import { paths } from "../../../lib/paths";
 import { filterOptions } from "../filters/filter";
+import { ACTIONS, type BatchAction } from "./actions";
 
 export type Batch = Schemas["BatchView"];
-export type BatchAction = Schemas["BatchAction"];
 export type BatchTarget = Pick<Schemas["StartBatch"], "filter" | "instances">;
 
 const PROGRESS_MS = 500;
 
-export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; danger: boolean; effect: string }> = {
-  pause: {
-    label: "Pause",
-    icon: Pause,
-    danger: false,
-    effect: "Each instance stops processing. Its messages queue until you resume it.",
-  },
-  resume: {
-    label: "Resume",
-    icon: Play,
-    danger: false,
-    effect:
-      "Each paused or suspended instance processes the inputs that it holds. A suspended run first migrates to the deployed script. With the status filter failed, each workflow that can continue repeats its refused request.",
-  },
-  retry: {
-    label: "Retry",
-    icon: RotateCw,
-    danger: false,
-    effect: "Each call or step that waits for a retry is tried now, with the same idempotency key.",
-  },
-  dismiss: {
-    label: "Dismiss",
-    icon: Check,
-    danger: false,
-    effect:
-      "The failed methods or handlers of each instance, and its unresolved side effects, leave the list of failures. Its history still shows them.",
-  },
-  restart: {
-    label: "Restart",
-    icon: RotateCcw,
-    danger: true,
-    effect:
-      "Each instance starts a new run at the top of the deployed script, with its state and mailbox. Open calls are abandoned, and undos do not run.",
-  },
-  cancel: {
-    label: "Cancel",
-    icon: Ban,
-    danger: true,
-    effect:
-      "Each run undoes the completed steps of its sagas and then ends. Messages in its mailbox become dead letters.",
-  },
-  kill: {
-    label: "Kill",
-    icon: OctagonX,
-    danger: true,
-    effect:
-      "Each run ends immediately. Open calls are abandoned and undos do not run, so side effects may need manual cleanup.",
-  },
-  erase: {
-    label: "Erase",
-    icon: Eraser,
-    danger: true,
-    effect:
-      "Each instance that has ended is removed permanently, with its history, output, replies and dead letters. Running instances are not erased.",
-  },
+export const EFFECTS: Record<BatchAction, string> = {
+  pause: "Each instance stops processing. Its messages queue until you resume it.",
+  resume:
+    "Each paused or suspended instance processes the inputs that it holds. A suspended run first migrates to the deployed script. With the status filter failed, each workflow that can continue repeats its refused request.",
+  retry: "Each call or step that waits for a retry is tried now, with the same idempotency key.",
+  dismiss:
+    "The failed methods or handlers of each instance, and its unresolved side effects, leave the list of failures. Its history still shows them.",
+  restart:
+    "Each instance starts a new run at the top of the deployed script, with its state and mailbox. Open calls are abandoned, and undos do not run.",
+  cancel:
+    "Each run undoes the completed steps of its sagas and then ends. Messages in its mailbox become dead letters.",
+  kill: "Each run ends immediately. Open calls are abandoned and undos do not run, so side effects may need manual cleanup.",
+  erase:
+    "Each instance that has ended is removed permanently, with its history, output, replies and dead letters. Running instances are not erased.",
 };
 
 /** Returns the command that applies an action to a target. */
