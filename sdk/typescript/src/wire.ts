@@ -65,6 +65,7 @@ export interface Wire {
   };
   InstanceView: {
     calls?: Wire["CallView"][];
+    can_continue?: boolean | null;
     children?: string[];
     computed?: Wire["ReactiveView"] | null;
     deadlock?: string | null;
@@ -73,6 +74,7 @@ export interface Wire {
     error?: Wire["ErrorView"] | null;
     history_first: number;
     is_class?: boolean;
+    is_worker_paused?: boolean;
     key: string;
     labels?: {
       [key: string]: string;
