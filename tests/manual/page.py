@@ -51,6 +51,8 @@ class Page:
         for directory in (self.directory, programs, self.logs):
             directory.mkdir()
         (programs / "troupe").symlink_to(troupe)
+        # curl hides its progress meter only if it writes to a terminal.
+        (testbed.directory / ".curlrc").write_text("no-progress-meter\n")
         variables = {
             "PATH": f"{programs}:{environment()['PATH']}",
             "HOME": str(testbed.directory),

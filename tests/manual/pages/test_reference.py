@@ -112,3 +112,9 @@ def crypto(page):
     outcome = page.get("/v1/workers/Signer/instances/1/result?wait=60000")
     assert bytes(outcome["result"]) == hmac.digest(secret.encode(), b"order 7", hashlib.sha256), outcome
     assert secret not in page.run("troupe history Signer/1 --output json")
+
+
+@covers("docs/internals/language-tests.md")
+def suites_of_packages(page):
+    for excerpt in ("tests/suites/run.mjs", "npm install"):
+        page.cannot_run(excerpt, "needs checkouts of the packages; `./test npm-suites` runs their tests")
