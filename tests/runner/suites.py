@@ -199,7 +199,7 @@ def manual(context: Context) -> None:
     """The examples in the README and the manual. Needs PostgreSQL or micromamba."""
     require("curl", "openssl", "xz", "zstd")
     install("nats", "typescript", "packages", "seaweedfs")
-    command: list[str | Path] = ["python3", "tests/manual/run.py", context.troupe_with_launcher()]
+    command: list[str | Path] = ["python3", "tests/manual/run_pages.py", context.troupe_with_launcher()]
     context.run_alone(Check("examples of the manual", command, timeout_seconds=HOUR_SECONDS))
 
 

@@ -74,8 +74,8 @@ class Nodes:
     def __init__(self, page: Page, names: list[str], **settings: Any) -> None:
         self.page = page
         bus = page.testbed.start_nats().url
-        self.settings = {"cluster": "shop", "bus": bus, "expect": len(names), "round_trip_ms": ROUND_TRIP_MS}
-        self.settings.update(settings)
+        defaults = {"cluster": "shop", "bus": bus, "expect": len(names), "round_trip_ms": ROUND_TRIP_MS}
+        self.settings: dict[str, Any] = {**defaults, **settings}
         self.servers = [self.start(name) for name in names]
         self.await_redundancy()
         page.run(f"export TROUPE_URL={self.servers[0].url}")
