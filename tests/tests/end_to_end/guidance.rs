@@ -237,7 +237,7 @@ fn names_statuses_and_addresses_are_guessed() {
 }
 
 #[test]
-fn waiting_for_a_daemon_to_end_prints_a_note() {
+fn waiting_for_an_actor_to_end_prints_a_note() {
     let (cluster, _node) = start();
     let url = cluster.any().url();
     let script = format!(
@@ -250,7 +250,7 @@ fn waiting_for_a_daemon_to_end_prints_a_note() {
     let process = tests::services::Process::start(&mut command, &directory.path().join("log"));
     tests::wait::until("the note", tests::wait::TIMEOUT, || {
         let output = process.last_output();
-        (output.contains("Counter is a daemon") && output.contains("--wait turn")).then_some(())
+        (output.contains("Counter is an actor") && output.contains("--wait turn")).then_some(())
     });
 }
 

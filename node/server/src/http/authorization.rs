@@ -7,11 +7,9 @@ mod caller;
 mod session;
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use api::{IdentityView, Problem};
 use axum::Json;
-use axum::body::{Body, to_bytes};
 use axum::extract::{FromRequestParts, RawPathParams, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
@@ -25,10 +23,6 @@ use crate::gateway::GatewayError;
 pub(super) use caller::Caller;
 use caller::{Authenticated, Credential, accepts_basic, refusal};
 use session::{Session, guard_body};
-
-/// How much of a rejected request's body is read, and for how long, to keep its connection open.
-const DISCARD_BYTES_MAX: usize = 64 * 1024;
-const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Resolves with the reason once the client of a socket loses its permission.
 #[derive(Clone)]
@@ -63,7 +57,7 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
     let credential = Credential::of(&parts, need);
     let client = credential.client(&access, &rules).await;
     if let Some(response) = rejection(client.as_ref(), &parts, &wanted) {
-        return discard_body(body, response).await;
+        return response;
     }
     let max = wanted
         .is_of_namespace()
@@ -71,7 +65,7 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
         .flatten();
     let counted = max.map(|max| access.in_flight.try_acquire(wanted.namespace, max));
     if let Some(None) = counted {
-        return discard_body(body, busy(wanted.namespace)).await;
+        return busy(wanted.namespace);
     }
     let Some(client) = client else {
         return next.run(Request::from_parts(parts, body)).await;
@@ -184,17 +178,6 @@ pub(super) async fn who(caller: Caller) -> Json<IdentityView> {
             may: vec!["admin".to_owned()],
         },
     })
-}
-
-/// Drains the body of a rejected request so that the connection can be reused. If that fails, sets `Connection: close`,
-/// so that the client does not send its next request on a closed connection.
-pub(super) async fn discard_body(body: Body, mut response: Response) -> Response {
-    let read = tokio::time::timeout(DISCARD_TIMEOUT, to_bytes(body, DISCARD_BYTES_MAX)).await;
-    if !matches!(read, Ok(Ok(_))) {
-        let close = HeaderValue::from_static("close");
-        response.headers_mut().insert(header::CONNECTION, close);
-    }
-    response
 }
 
 pub(super) fn busy(namespace: &str) -> Response {

@@ -4,11 +4,13 @@
 //! connections.
 
 mod keep_alive;
+mod request_body;
 mod responses;
 mod slots;
 mod socket;
 mod unread;
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -16,8 +18,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::{Extension, Router};
-use futures::TryFutureExt;
-use futures::future::Either;
 use hyper::body::Body as _;
 use hyper::header::{CONNECTION, HeaderName, HeaderValue};
 use hyper::server::conn::http1;
@@ -205,16 +205,22 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         } else {
             Some(unread::busy("this node has too many connections"))
         };
-        let response = match rejection {
-            Some(rejection) => Either::Left(std::future::ready(Ok(rejection))),
-            None if preference(request.headers(), api::KEEP_ALIVE).is_some() => Either::Right(
-                Either::Left(Box::pin(keep_alive::respond(router.call(request)))),
-            ),
-            None => Either::Right(Either::Right(router.call(request))),
-        };
-        response.map_ok(move |response| {
+        let (request, remainder) = request_body::track(request);
+        let router = &router;
+        async move {
+            let response = match rejection {
+                Some(rejection) => {
+                    // This passes the body to `remainder`.
+                    drop(request);
+                    rejection
+                }
+                None if preference(request.headers(), api::KEEP_ALIVE).is_some() => {
+                    Box::pin(keep_alive::respond(router.call(request))).await?
+                }
+                None => router.call(request).await?,
+            };
             let mut response = unread::charge(response, is_read, own);
-            if !own.is_regular() {
+            if !own.is_regular() || !remainder.discard().await {
                 response
                     .headers_mut()
                     .insert(CONNECTION, HeaderValue::from_static("close"));
@@ -225,8 +231,8 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             if let Some(id) = id {
                 response.headers_mut().insert(&REQUEST_ID, id);
             }
-            response
-        })
+            Ok::<_, Infallible>(response)
+        }
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -254,18 +260,49 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
-    async fn a_large_response_arrives_although_the_request_body_was_not_read() {
-        const BYTES: usize = 8 << 20;
+    async fn connect(router: Router) -> (Server, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let service = Service {
-            router: Router::new().route("/", axum::routing::post(|| async { vec![b'#'; BYTES] })),
+            router,
             encryption: None,
             hosts: Hosts::new(&[], None, listener.local_addr().unwrap()),
             responses: Arc::default(),
         };
         let server = Server::serve(listener, service).unwrap();
-        let mut client = TcpStream::connect(server.address).await.unwrap();
+        let client = TcpStream::connect(server.address).await.unwrap();
+        (server, client)
+    }
+
+    #[tokio::test]
+    async fn a_connection_survives_a_request_whose_body_was_not_read() {
+        let (handled, mut requests) = tokio::sync::mpsc::unbounded_channel();
+        let handler = move || async move { handled.send(()).unwrap() };
+        let (_server, mut client) = connect(Router::new().fallback(handler)).await;
+        let head = b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\n";
+        client.write_all(head).await.unwrap();
+        requests.recv().await.unwrap();
+        let rest = b"nullGET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+        client.write_all(rest).await.unwrap();
+        let mut responses = String::new();
+        client.read_to_string(&mut responses).await.unwrap();
+        assert_eq!(responses.matches("200 OK").count(), 2, "{responses}");
+    }
+
+    #[tokio::test]
+    async fn the_response_announces_the_close_if_a_large_body_was_not_read() {
+        let (_server, mut client) = connect(Router::new()).await;
+        let head = b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n";
+        client.write_all(head).await.unwrap();
+        let mut response = String::new();
+        client.read_to_string(&mut response).await.unwrap();
+        assert!(response.contains("connection: close"), "{response}");
+    }
+
+    #[tokio::test]
+    async fn a_large_response_arrives_although_the_request_body_was_not_read() {
+        const BYTES: usize = 8 << 20;
+        let router = Router::new().fallback(|| async { vec![b'#'; BYTES] });
+        let (_server, mut client) = connect(router).await;
         let head = b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\n";
         client.write_all(head).await.unwrap();
         // The body follows once the handler has finished.

@@ -30,17 +30,10 @@ pub(in crate::http) async fn post(
     request: Request,
 ) -> Result<Json<WebhookReceipt>, Response> {
     let (name, (parts, body)) = (path.get("webhook"), request.into_parts());
-    let endpoint = match Endpoint::find(&context, path.namespace(), name) {
-        Ok(endpoint) => endpoint,
-        Err(problem) => {
-            return Err(authorization::discard_body(body, problems::response(&problem)).await);
-        }
-    };
+    let endpoint = Endpoint::find(&context, path.namespace(), name)
+        .map_err(|problem| problems::response(&problem))?;
     let rule = &endpoint.rule;
-    let proof = match check_headers(&context, name, &endpoint, &parts).await {
-        Ok(proof) => proof,
-        Err(response) => return Err(authorization::discard_body(body, response).await),
-    };
+    let proof = check_headers(&context, name, &endpoint, &parts).await?;
     let headers = parts.headers.clone();
     let body = Body::from_request(Request::from_parts(parts, body), &context).await;
     let mut body = body.map_err(|error| refuse_delivery(&context, name, error))?;
