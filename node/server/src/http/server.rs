@@ -17,6 +17,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use axum::extract::Request;
+use axum::response::Response;
 use axum::{Extension, Router};
 use hyper::body::Body as _;
 use hyper::header::{CONNECTION, HeaderName, HeaderValue};
@@ -208,17 +210,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         let (request, remainder) = request_body::track(request);
         let router = &router;
         async move {
-            let response = match rejection {
-                Some(rejection) => {
-                    // This passes the body to `remainder`.
-                    drop(request);
-                    rejection
-                }
-                None if preference(request.headers(), api::KEEP_ALIVE).is_some() => {
-                    Box::pin(keep_alive::respond(router.call(request))).await?
-                }
-                None => router.call(request).await?,
-            };
+            let response = respond(router, request, rejection).await?;
             let mut response = unread::charge(response, is_read, own);
             if !own.is_regular() || !remainder.discard().await {
                 response
@@ -251,6 +243,21 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     };
     if let Err(error) = served {
         tracing::debug!(%error, "connection closed with an error");
+    }
+}
+
+/// Consumes the request also if it is rejected, which passes its body to its `request_body::Remainder`.
+async fn respond(
+    router: &TowerToHyperService<Router>,
+    request: Request,
+    rejection: Option<Response>,
+) -> Result<Response, Infallible> {
+    match rejection {
+        Some(rejection) => Ok(rejection),
+        None if preference(request.headers(), api::KEEP_ALIVE).is_some() => {
+            Box::pin(keep_alive::respond(router.call(request))).await
+        }
+        None => router.call(request).await,
     }
 }
 
