@@ -21,8 +21,9 @@ from sdk.stage import Program, check, check_equal
 
 NPM = ["jest@30.5.2"]
 PIP = ["celery[redis]==5.7.0", "gunicorn==27.0.1", "redis==8.2.1", "starlette==1.11.2", "uvicorn==0.58.0"]
-# Five operations stay open across the fault, and each occupies a thread or a process.
-SLOTS = 10
+# Five operations stay open across the fault, and each occupies a thread or a process. In Celery, up to six more
+# processes wait for an operation that they have passed on.
+SLOTS = 12
 
 
 @dataclass(frozen=True)

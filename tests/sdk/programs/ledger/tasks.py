@@ -25,6 +25,9 @@ def use_before_fork(**_):
 
 @application.task(name="operate")
 def operate(request):
+    if request["avoid"] == os.getpid():
+        # Celery can give every repetition to the same idle process, so this one stays busy meanwhile.
+        return operate.delay(request).get(disable_sync_subtasks=False)
     return asyncio.run(perform_async(client, request)) if IS_ASYNC else perform(client, request)
 
 
