@@ -145,9 +145,9 @@ def celery(application: Application, client: str) -> None:
 
 
 def jest(application: Application) -> None:
-    cache = f"--cacheDirectory={application.trial.proxy.directory / 'jest'}"
+    options = [f"--cacheDirectory={application.trial.proxy.directory / 'jest'}", "ledger.test.js"]
     for _ in range(2):
-        program = application.start("node_modules/jest/bin/jest.js", cache, held=True, PORT=application.port())
+        program = application.start("node_modules/jest/bin/jest.js", *options, held=True, PORT=application.port())
         application.held.append(program)
 
 

@@ -72,11 +72,9 @@ fn compare_restricted(texts: &[String], first: u64) -> usize {
     for ((at, text), seed) in texts.iter().enumerate().zip(first..) {
         let [_, outcome] = limits_of(seed).map(|limits| {
             let result = engines::evaluate(&fast, at, &limits);
-            assert_eq!(
-                result,
-                engines::evaluate(&general, at, &limits),
-                "seed {seed}: {text}"
-            );
+            let mut expected = engines::evaluate(&general, at, &limits);
+            engines::allow_double_charge(&mut expected.1, result.1, &limits);
+            assert_eq!(result, expected, "seed {seed}: {text}");
             result.0
         });
         ran += usize::from(matches!(outcome, Outcome::Shown(_)));

@@ -175,10 +175,19 @@ fn check(retries: [&str; 2], default_programs: u64) {
         "{counts:?}"
     );
     // Reporting or suspending every payment would satisfy the oracle too.
+    let total = counts.values().sum();
+    assert_at_most_percent(5, total - counts[&Verdict::Right], total);
+    assert_at_most_percent(1, needless, correct);
+    assert_at_most_percent(5, migrated[1], migrated[0] + migrated[1]);
+}
+
+/// A run with new seeds is a random sample, so it may exceed the rate by three standard deviations.
+#[track_caller]
+fn assert_at_most_percent(percent: u64, count: u64, total: u64) {
+    let is_random = setting("TROUPE_TEST_FIRST_SEED").is_some();
+    let margin = u64::from(is_random) * 30 * (total * percent).isqrt();
     assert!(
-        counts[&Verdict::Right] * 100 >= counts.values().sum::<u64>() * 95,
-        "{counts:?}"
+        count * 100 <= total * percent + margin,
+        "{count} of {total} is more than {percent}%"
     );
-    assert!(needless * 100 < correct, "{needless} of {correct}");
-    assert!(migrated[1] * 19 <= migrated[0], "{migrated:?}");
 }
