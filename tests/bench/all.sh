@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the figures in docs/performance.md and prints them as Markdown tables.
+# Runs sets of `troupe bench` workloads, and prints their results as Markdown tables.
 #
 #   tests/bench/all.sh                         run the default sections: about 20 minutes on two idle cores
 #   tests/bench/all.sh SECTION…                run only these sections
