@@ -217,7 +217,11 @@ pub(crate) fn run_worker([program, other]: [&Program; 2], at: usize, limits: &Li
         let mut stored = Worker::decode(&bytes, other, limits).unwrap();
         let done = turn(program, &mut hot, input.clone(), &context);
         let mut copied = turn(other, &mut stored, input, &context);
-        allow_double_charge(&mut copied.used, done.used, limits);
+        allow_double_charge(
+            &mut copied.used.instructions,
+            done.used.instructions,
+            limits,
+        );
         bytes = stored.encode(other);
         if copied != done || bytes != hot.encode(program) {
             return Outcome::Shown(format!("{DIVERGED} at {now_ms} ms: {done:?}, {copied:?}"));

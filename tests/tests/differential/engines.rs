@@ -253,11 +253,9 @@ impl QuickJs {
 
 /// Adds to the cost without shortcuts the one known difference: if a call such as `Math.floor` exceeds the instruction
 /// limit, its shortcut charges it twice. Replicas store that cost, so it must stay as all releases compute it.
-pub(crate) fn allow_double_charge(general: &mut Used, fast: Used, limits: &Limits) {
+pub(crate) fn allow_double_charge(general: &mut u64, fast: u64, limits: &Limits) {
     const NATIVE_INSTRUCTIONS: u64 = 5;
-    if general.instructions > limits.turn_instructions
-        && fast.instructions == general.instructions + NATIVE_INSTRUCTIONS
-    {
-        general.instructions = fast.instructions;
+    if *general > limits.turn_instructions && fast == *general + NATIVE_INSTRUCTIONS {
+        *general = fast;
     }
 }

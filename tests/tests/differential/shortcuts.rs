@@ -73,7 +73,11 @@ fn compare_restricted(texts: &[String], first: u64) -> usize {
         let [_, outcome] = limits_of(seed).map(|limits| {
             let result = engines::evaluate(&fast, at, &limits);
             let mut expected = engines::evaluate(&general, at, &limits);
-            engines::allow_double_charge(&mut expected.1, result.1, &limits);
+            engines::allow_double_charge(
+                &mut expected.1.instructions,
+                result.1.instructions,
+                &limits,
+            );
             assert_eq!(result, expected, "seed {seed}: {text}");
             result.0
         });
