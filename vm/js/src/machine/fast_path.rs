@@ -145,6 +145,9 @@ impl<'p> FastPath<'_, 'p> {
 }
 
 /// Fast path for a built-in such as `Math.floor` that maps one number to another.
+///
+/// If the call exceeds the instruction limit, the slow path charges it again. Replicas store that cost, so a correction
+/// needs a new semantics version.
 #[inline(always)]
 pub(super) fn call_number<const SIZE: usize>(
     cursor: &mut Cursor<'_, '_>,
