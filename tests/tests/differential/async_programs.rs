@@ -23,7 +23,7 @@ use vm::turn::{self, Effect, Input, TurnContext, turn};
 use vm::worker::{Identity, Worker};
 use vm::{BuildLimits, Data, Limits, Source};
 
-use crate::differential::engines::{Engine, Outcome, allow_double_charge, limits};
+use crate::differential::engines::{Engine, Outcome, limits};
 use crate::differential::generate::{Node, async_program};
 use crate::differential::{BATCH, DIFFERENCES_MAX, batches, shrink};
 
@@ -216,12 +216,7 @@ pub(crate) fn run_worker([program, other]: [&Program; 2], at: usize, limits: &Li
         };
         let mut stored = Worker::decode(&bytes, other, limits).unwrap();
         let done = turn(program, &mut hot, input.clone(), &context);
-        let mut copied = turn(other, &mut stored, input, &context);
-        allow_double_charge(
-            &mut copied.used.instructions,
-            done.used.instructions,
-            limits,
-        );
+        let copied = turn(other, &mut stored, input, &context);
         bytes = stored.encode(other);
         if copied != done || bytes != hot.encode(program) {
             return Outcome::Shown(format!("{DIVERGED} at {now_ms} ms: {done:?}, {copied:?}"));

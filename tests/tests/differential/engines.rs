@@ -250,12 +250,3 @@ impl QuickJs {
             })
     }
 }
-
-/// Adds to the cost without shortcuts a deliberate difference: if a call such as `Math.floor` exceeds the instruction
-/// limit, its shortcut charges it twice. Replicas store that cost, so it must stay as all releases compute it.
-pub(crate) fn allow_double_charge(general: &mut u64, fast: u64, limits: &Limits) {
-    const NATIVE_INSTRUCTIONS: u64 = 5;
-    if *general > limits.turn_instructions && fast == *general + NATIVE_INSTRUCTIONS {
-        *general = fast;
-    }
-}

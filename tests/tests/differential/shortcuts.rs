@@ -72,12 +72,7 @@ fn compare_restricted(texts: &[String], first: u64) -> usize {
     for ((at, text), seed) in texts.iter().enumerate().zip(first..) {
         let [_, outcome] = limits_of(seed).map(|limits| {
             let result = engines::evaluate(&fast, at, &limits);
-            let mut expected = engines::evaluate(&general, at, &limits);
-            engines::allow_double_charge(
-                &mut expected.1.instructions,
-                result.1.instructions,
-                &limits,
-            );
+            let expected = engines::evaluate(&general, at, &limits);
             assert_eq!(result, expected, "seed {seed}: {text}");
             result.0
         });

@@ -412,5 +412,7 @@ predicates! {
         reports_resumability,
         /// The errors of edition 3 speak of workflows and methods, instead of `act` and handlers.
         uses_workflow_terms,
+        /// An op that the fast path leaves to the slow path because of the instruction limit has had no effect.
+        declines_without_effect,
     }
 }

@@ -5,6 +5,7 @@
 
 mod combinations;
 mod commands;
+mod declined_ops;
 mod fast_path;
 mod limits;
 mod metering;

@@ -130,7 +130,9 @@ impl<'p> FastPath<'_, 'p> {
             Not { to, from } => w.set_known(to, truth(w[from]), false),
             JumpEqualConstant(when, a, b, to) => cursor.jump_if(is_constant(w[a], code, b), when, to),
             JumpEqual(when, _, a, b, to) => cursor.jump_if(w.equal(a, b), when, to),
-            IterateNext { when, to, slot, target } => cursor.jump_if(next_item(w, heap, to, slot), when, target),
+            // Taking an item advances the iterator, so the limit is checked first.
+            IterateNext { when, to, slot, target } if cursor.meter.allows_jump(target) || cursor.meter.keeps_declined_effects =>
+                cursor.jump_if(next_item(w, heap, to, slot), when, target),
             Compare(comparison, to, a, b) => w.compare(comparison, to, a, b),
             EqualConstant(when, to, a, b) => w.set_known(to, is_constant(w[a], code, b), when),
             PropertyEqual { when, to, object, key, constant, .. } =>
@@ -145,9 +147,6 @@ impl<'p> FastPath<'_, 'p> {
 }
 
 /// Fast path for a built-in such as `Math.floor` that maps one number to another.
-///
-/// If the call exceeds the instruction limit, the slow path charges it again. Replicas store that cost, so a correction
-/// needs a new semantics version.
 #[inline(always)]
 pub(super) fn call_number<const SIZE: usize>(
     cursor: &mut Cursor<'_, '_>,
@@ -156,12 +155,17 @@ pub(super) fn call_number<const SIZE: usize>(
     at: Register,
     native: u32,
 ) -> bool {
-    match (code.links.numeric[native as usize], window.number(at)) {
-        (Some(function), Some(number)) if cursor.meter.add(NATIVE_INSTRUCTIONS) => {
-            window.set_number(at, function(number))
-        }
-        _ => false,
+    let (Some(function), Some(number)) = (code.links.numeric[native as usize], window.number(at))
+    else {
+        return false;
+    };
+    if cursor.meter.try_add(NATIVE_INSTRUCTIONS as u32) {
+        return window.set_number(at, function(number));
     }
+    if cursor.meter.keeps_declined_effects {
+        cursor.meter.add(NATIVE_INSTRUCTIONS);
+    }
+    false
 }
 
 impl<'m, 'p> Cursor<'m, 'p> {

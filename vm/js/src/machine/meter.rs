@@ -5,6 +5,7 @@
 
 use crate::bytecode::ops::Target;
 use crate::limits::Limits;
+use crate::semantics::Semantics;
 
 /// The instructions executed, minus the offset within the current function, so straight-line code needs no update. A
 /// jump corrects the count by the instructions that it skips: down for a forward jump, up for a backward jump.
@@ -12,13 +13,17 @@ use crate::limits::Limits;
 pub(super) struct Meter {
     base: i64,
     limit: i64,
+    /// Before semantics version 7, two shortcuts take effect even if the limit makes the slow path repeat their op: a
+    /// numeric call is charged twice, and a loop over an array skips an item. Replaying those turns must do the same.
+    pub(super) keeps_declined_effects: bool,
 }
 
 impl Meter {
-    pub(super) fn new(limits: &Limits) -> Meter {
+    pub(super) fn new(limits: &Limits, semantics: Semantics) -> Meter {
         Meter {
             base: 0,
             limit: i64::try_from(limits.turn_instructions).unwrap_or(i64::MAX),
+            keeps_declined_effects: !semantics.declines_without_effect(),
         }
     }
 
@@ -64,6 +69,12 @@ impl Meter {
     pub(super) fn is_within_with(&self, counted: u32) -> bool {
         // The limit is not negative, so this cannot overflow.
         self.base <= self.limit - i64::from(counted)
+    }
+
+    /// Returns whether a jump would stay within the limit.
+    #[inline]
+    pub(super) fn allows_jump(&self, target: Target) -> bool {
+        self.base + i64::from(target.skipped) <= self.limit
     }
 
     /// Accounts for a jump. Returns false if the limit is exceeded.

@@ -143,7 +143,7 @@ impl<'p> Machine<'p> {
             semantics,
             memory,
             heap: Heap::reusing(&mut reused.heap, nodes),
-            meter: meter::Meter::new(limits),
+            meter: meter::Meter::new(limits, semantics),
             scanned: Cell::new(0),
             allocated_bytes: 0,
             regex_steps: 0,
