@@ -8,7 +8,7 @@ mod request_body;
 mod responses;
 mod slots;
 mod socket;
-mod unread;
+mod unread_responses;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -205,13 +205,13 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         let rejection = if own.admit(&request) {
             origin::rejection(hosts, &request)
         } else {
-            Some(unread::busy("this node has too many connections"))
+            Some(unread_responses::busy("this node has too many connections"))
         };
         let (request, remainder) = request_body::track(request);
         let router = &router;
         async move {
             let response = respond(router, request, rejection).await?;
-            let mut response = unread::charge(response, is_read, own);
+            let mut response = unread_responses::charge(response, is_read, own);
             if !own.is_regular() || !remainder.discard().await {
                 response
                     .headers_mut()
