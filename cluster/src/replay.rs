@@ -36,6 +36,12 @@ pub enum ReplayError {
         /// The decoder's error.
         reason: String,
     },
+    /// Steps are missing, because history was pruned while it was being read.
+    #[error("E-gone: the steps before {oldest} were pruned during the replay")]
+    Pruned {
+        /// The step that followed the gap.
+        oldest: u64,
+    },
 }
 
 /// A replay of one instance's steps, in order.
@@ -57,6 +63,8 @@ pub struct Replay<'a> {
     /// The timers set since the replay started, with their due times.
     timers: BTreeMap<u64, u64>,
     subscriptions: Subscriptions,
+    /// The step that must follow. Without it, the replay can start at any step.
+    next_step: Option<u64>,
     turns: u64,
     first_difference: Option<u64>,
     result: Option<Body>,
@@ -91,6 +99,7 @@ impl<'a> Replay<'a> {
             is_changed: false,
             timers: BTreeMap::new(),
             subscriptions: BTreeMap::new(),
+            next_step: None,
             turns: 0,
             first_difference: None,
             result: None,
@@ -136,7 +145,13 @@ impl<'a> Replay<'a> {
         self.restarts = facts.is_some_and(|facts| facts.restarts);
         self.semantics_min = oldest_semantics(known.is_standard(), known.edition());
         self.run = Some((frame.run, run));
+        self.expect_step(step + 1);
         Ok(())
+    }
+
+    /// Requires that the replay continues with this step.
+    pub fn expect_step(&mut self, step: u64) {
+        self.next_step = Some(step);
     }
 
     /// Returns the values of the open `withState` blocks, outermost first. Returns `None` before the first retained
@@ -175,8 +190,12 @@ impl<'a> Replay<'a> {
     ///
     /// # Errors
     ///
-    /// `Program` if the step's program is not registered.
+    /// `Program` if the step's program is not registered, and `Pruned` if steps before it are missing.
     pub fn step(&mut self, step: u64, record: &HistoryRecord) -> Result<(), ReplayError> {
+        if self.next_step.is_some_and(|next| next < step) {
+            return Err(ReplayError::Pruned { oldest: step });
+        }
+        self.expect_step(step + 1);
         match &record.input {
             TurnInput::Attempt { .. } => return Ok(()),
             TurnInput::Migrated { program, snapshot } => {

@@ -4,7 +4,7 @@
 orders        A job migrates waiting orders by replay, and a node is killed midway. Every order must move, and perform
               each step exactly once.
 subscription  A loop whose history is pruned takes a new price with `--accept history` and not without, both while it
-              waits and while it runs at full speed. It must keep its total.
+              waits and while it runs at full speed. It must keep its total, and replay while it is pruned.
 pollers       Hundreds of runs wake four times a second, also while the others are checked. All must move.
 
 Exit code: 0 if the drill passed, 1 if not, 2 for invalid usage, 3 if a tool is not available.
@@ -29,6 +29,7 @@ PLANS = Path(__file__).with_name("migration_plans.ts")
 POLLERS = Path(__file__).with_name("migration_pollers.js")
 POLLER_COUNT = 400
 ACCOUNT = "monthly"
+PRUNINGS = 20
 COMMAND_SECONDS = 900
 
 
@@ -125,6 +126,21 @@ class Subscription:
         (accepted,) = json.loads(self.troupe("migrate", "Plan", "--accept", "history", "--output", "json"))["migrated"]
         expect(f"moved runs in {accepted}", accepted["moved"], 1)
 
+    def verify_during_pruning(self) -> None:
+        """Replays the history again and again, until it has lost its oldest steps several times."""
+        oldest_steps: set[int] = set()
+
+        def try_verification() -> bool:
+            view = self.client.request("GET", f"/workers/Plan/instances/{ACCOUNT}/verification")
+            expect(f"the difference in {view}", view.get("first_difference"), None)
+            oldest_steps.add(view["from"])
+            return len(oldest_steps) > PRUNINGS
+
+        deadline = time.monotonic() + COMMAND_SECONDS
+        while not try_verification():
+            if time.monotonic() > deadline:
+                raise Failure("the history of the running loop is not being pruned")
+
     def stop(self) -> dict[str, int]:
         """Makes the loop wait, compares its total with the charges, and returns their number by price."""
 
@@ -152,6 +168,7 @@ def subscription(cluster: Cluster, options: argparse.Namespace) -> None:
     plan.allow(2**53)
     plan.client.request("POST", f"/workers/Plan/instances/{ACCOUNT}/messages", {"type": "RENEW"})
     plan.await_round(options.rounds + 100)
+    plan.verify_during_pruning()
     plan.reprice(1500)
     plan.await_round(plan.state("Plan")["rounds"] + 100)
     charges = plan.stop()

@@ -81,6 +81,8 @@ impl Inspection {
                 .history(shard, address, next, (last + 1 - next) as usize)
                 .await?;
             let Some((end, _)) = steps.last() else { break };
+            // Steps can be pruned between two pages.
+            calls.is_complete &= steps.first().is_some_and(|(first, _)| *first == next);
             next = end + 1;
             for (number, step) in &steps {
                 bytes += step.bytes();

@@ -20,6 +20,8 @@ use crate::gateway::{Consistency, GatewayError};
 const PAGE: usize = 500;
 /// The total size of states at which a result page ends.
 const PAGE_BYTES: usize = 8 << 20;
+/// How often a verification starts again after pruning has overtaken it.
+const VERIFY_RETRIES: u32 = 4;
 
 /// A range of steps to replay.
 #[derive(Clone, Debug)]
@@ -77,7 +79,7 @@ impl Inspection {
     /// Reconstructs the states of an instance over a range of steps.
     ///
     /// # Errors
-    /// If the shard cannot be read or a required program is no longer retained.
+    /// If the shard cannot be read, a required program is no longer retained, or a step is pruned before it is read.
     pub async fn past_states(
         &self,
         address: &Address,
@@ -139,6 +141,23 @@ impl Inspection {
     /// # Errors
     /// As for [`Inspection::past_states`].
     pub async fn verify(&self, address: &Address) -> Result<Verified, GatewayError> {
+        let mut retries = 0;
+        loop {
+            // A busy instance at its history limit loses a step with each turn, so later retries start further ahead.
+            let halvings = u32::saturating_sub(retries, 1);
+            match self.verify_newest(address, halvings).await {
+                Err(GatewayError::Gone { .. }) if retries < VERIFY_RETRIES => retries += 1,
+                result => return result,
+            }
+        }
+    }
+
+    /// Verifies the newest steps that remain after halving the retained history `halvings` times.
+    async fn verify_newest(
+        &self,
+        address: &Address,
+        halvings: u32,
+    ) -> Result<Verified, GatewayError> {
         let shard = self.gateway.shard_of(address)?;
         let Some(present) = self
             .gateway
@@ -148,7 +167,8 @@ impl Inspection {
             return Err(self.gateway.unknown_instance(address).await);
         };
         let mut replay = self.new_replay(address);
-        let first = present.view.history_first;
+        let end = present.view.step + 1;
+        let first = end - (end.saturating_sub(present.view.history_first) >> halvings);
         let mut first_step = first;
         if !self.begins_with_start(shard, address, first).await?
             && let Some((step, frame)) = self
@@ -158,6 +178,7 @@ impl Inspection {
             self.resume(shard, &mut replay, step, &frame).await?;
             first_step = step + 1;
         }
+        replay.expect_step(first_step);
         let position = (shard, address, first_step);
         let (replay, last) = self
             .replay_steps(position, None, replay, 0, |last, number, _, _| {
@@ -381,5 +402,10 @@ fn replay_page<S>(
 }
 
 pub(super) fn failed(error: &ReplayError) -> GatewayError {
-    GatewayError::NotFound(error.to_string())
+    match error {
+        ReplayError::Pruned { oldest } => GatewayError::Gone {
+            first: oldest.to_string(),
+        },
+        _ => GatewayError::NotFound(error.to_string()),
+    }
 }

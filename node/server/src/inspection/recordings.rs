@@ -406,9 +406,9 @@ impl Inspection {
             .await?
             .map_or(1, |oldest| oldest.first);
         if part.first - oldest.min(part.first) <= 2 * STEPS_MAX {
-            let replayed = self.replay_from(shard, part.clone(), false).await?;
-            if replayed.before.is_some() {
-                return Ok(replayed);
+            match self.replay_from(shard, part.clone(), false).await {
+                Ok(ReplayedPart { before: None, .. }) | Err(GatewayError::Gone { .. }) => {}
+                result => return result,
             }
         }
         self.replay_from(shard, part, true).await

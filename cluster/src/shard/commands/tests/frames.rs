@@ -6,7 +6,7 @@ use crate::engine::script::ScriptEngine;
 use crate::keys;
 use crate::limits::{FRAME_EVERY, ShardLimits};
 use crate::record::{KeptState, TurnInput};
-use crate::replay::Replay;
+use crate::replay::{Replay, ReplayError};
 use vm::Semantics;
 
 const PURSE: &str = "
@@ -63,6 +63,34 @@ fn any_past_state_is_computed_from_the_frame_before_it() {
     let before = state_at(&bench, steps, true);
     bench.reopen(Arc::new(ScriptEngine));
     assert_eq!(state_at(&bench, steps, true), before);
+}
+
+#[test]
+fn a_replay_that_pruning_overtakes_fails_instead_of_skipping_steps() {
+    let mut bench = purse(40);
+    let of = address("Purse/a");
+    let mut replay = Replay::new(&ScriptEngine, of.clone(), ShardLimits::default().turn);
+    let program = bench.view("Purse/a").unwrap().program;
+    let bytes = bench.shard.store().get(&keys::program(program)).unwrap();
+    replay.add_program(program, &bytes.unwrap()).unwrap();
+    for (step, record) in query::history(bench.shard.store(), &of, 0, 10).unwrap() {
+        replay.step(step, &record).unwrap();
+    }
+
+    let limits = ShardLimits {
+        history_steps: 5,
+        ..ShardLimits::default()
+    };
+    bench.one(Command::Configure(Box::new(limits)));
+    for n in 1..=20 {
+        send_json(&mut bench, "Purse", &format!("{{ \"n\": {n} }}"));
+    }
+
+    let next_page = query::history(bench.shard.store(), &of, 11, 10).unwrap();
+    let (step, record) = &next_page[0];
+    let pruned = ReplayError::Pruned { oldest: 21 };
+    assert_eq!(replay.step(*step, record), Err(pruned));
+    assert_eq!(replay.replayed().first_difference, None);
 }
 
 #[test]
