@@ -320,7 +320,9 @@ fn outage_is_reported(node: &Node) {
 /// Returns the peak memory of a command, in KiB.
 fn peak_kib(storage: &Storage, line: &str) -> u64 {
     let log = storage.directory.path().join("command.log");
-    let mut process = Process::start(&mut storage.command(&format!("exec {line}"), &[]), &log);
+    // The allocator otherwise keeps freed memory for a while, so the peak would depend on the speed of the transfer.
+    let mut command = storage.command(&format!("exec {line}"), &[]);
+    let mut process = Process::start(command.env("MIMALLOC_PURGE_DELAY", "0"), &log);
     let mut peak = 0;
     let status = until("the command to end", MOVE_TIMEOUT, || {
         let status =
