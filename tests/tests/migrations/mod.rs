@@ -18,7 +18,7 @@ mod world;
 use std::collections::BTreeMap;
 
 use reference::{Ledger, Reference};
-use script::Form;
+use script::{Form, Kind};
 use tests::budget::{first_seed, setting};
 use world::{Move, Order, World};
 
@@ -40,11 +40,16 @@ fn by_operation(ledger: &Ledger) -> BTreeMap<&str, Vec<&str>> {
 
 /// After a warning, a run may have followed one script and then another. It must still pay everything once, or at
 /// most once if it has stopped for an operator's decision.
-fn is_a_mixture(order: &Order, references: &[Ledger]) -> bool {
-    let (actual, references): (_, Vec<_>) = (
-        by_operation(&order.ledger),
-        references.iter().map(by_operation).collect(),
-    );
+///
+/// Operations that start with one of `unchecked` are left out.
+fn is_a_mixture(order: &Order, references: &[Ledger], unchecked: &[String]) -> bool {
+    let checked = |ledger| {
+        let mut operations = by_operation(ledger);
+        operations.retain(|name, _| !unchecked.iter().any(|prefix| name.starts_with(prefix)));
+        operations
+    };
+    let actual = checked(&order.ledger);
+    let references: Vec<_> = references.iter().map(checked).collect();
     let is_required = |operation: &&&str| {
         references
             .iter()
@@ -66,6 +71,21 @@ fn is_a_mixture(order: &Order, references: &[Ledger]) -> bool {
         })
 }
 
+/// Returns the prefixes of the operations of each deposit whose share has changed while the order was running.
+///
+/// Edition 3 only warns of that; see `known_fault_a_new_split_of_a_payment_only_causes_a_warning`.
+fn resized_deposits(world: &World, order: &Order) -> Vec<String> {
+    let scripts = order.versions.iter().map(|at| &world.scripts[*at]);
+    let mut sizes = BTreeMap::new();
+    scripts
+        .filter(|script| EDITION_3.contains(&script.form))
+        .flat_map(|script| &script.parts)
+        .filter(|part| part.kind == Kind::Deposit)
+        .filter(|part| *sizes.entry(part.id).or_insert(part.size) != part.size)
+        .map(|part| format!("line {} ", part.id))
+        .collect()
+}
+
 fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: bool) -> bool {
     if let Some(next) = &order.next_ledger
         && *next != reference.run(world.scripts.last().unwrap(), &order.config)
@@ -81,7 +101,9 @@ fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: b
         .collect();
     match order.moves.iter().map(|(moved, _)| *moved).max() {
         Some(Move::Accepted) if trusts_flags => true,
-        Some(Move::Accepted | Move::Warned) => is_a_mixture(order, &references),
+        Some(Move::Accepted | Move::Warned) => {
+            is_a_mixture(order, &references, &resized_deposits(world, order))
+        }
         _ => references.last() == Some(&order.ledger),
     }
 }
