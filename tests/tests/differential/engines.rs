@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use compiler::functions::{Module, Names, compile_module, compile_standard};
+use compiler::functions::{Module, NoNames, compile_module, compile_standard};
 use rquickjs::{CatchResultExt, Context, Runtime};
 use vm::bytecode::standard::FileOrigin;
 use vm::data::value::Value;
@@ -87,18 +87,6 @@ Function.prototype.toString = new Proxy(Function.prototype.toString, {
   apply: (source, f) => source.call(f).replace(/\s+\[native code\]\s+/, ' [native code] '),
 })
 ";
-
-struct NoNames;
-
-impl Names for NoNames {
-    fn is_ambient(&self, _: &str) -> bool {
-        false
-    }
-
-    fn hint(&self, _: &str) -> Option<String> {
-        None
-    }
-}
 
 pub(crate) fn limits() -> Limits {
     Limits {

@@ -5,7 +5,7 @@
 
 use std::cell::RefCell;
 
-use compiler::functions::{Module, Names, compile_module};
+use compiler::functions::{Module, NoNames, compile_module};
 use vm::data::FunctionIndex;
 use vm::data::value::Value;
 use vm::machine::Machine;
@@ -145,18 +145,6 @@ pub(crate) struct Function {
     limits: Limits,
     /// VM memory that `call_and_freeze` reuses between calls, as the runtime does between turns.
     memory: RefCell<Memory>,
-}
-
-struct NoNames;
-
-impl Names for NoNames {
-    fn is_ambient(&self, _: &str) -> bool {
-        false
-    }
-
-    fn hint(&self, _: &str) -> Option<String> {
-        None
-    }
 }
 
 impl Function {

@@ -122,7 +122,8 @@ pub fn compile_module(
 }
 
 /// The absence of the script API.
-struct NoNames;
+#[derive(Debug)]
+pub struct NoNames;
 
 impl Names for NoNames {
     fn is_ambient(&self, _: &str) -> bool {

@@ -3,7 +3,7 @@
 //! Only a debug build can disable the shortcuts.
 #![cfg(debug_assertions)]
 
-use compiler::functions::{Module, Names, compile_module};
+use compiler::functions::{Module, NoNames, compile_module};
 use vm::machine::Machine;
 use vm::machine::host::NoHost;
 use vm::machine::memory::Memory;
@@ -13,18 +13,6 @@ use vm::{BuildLimits, Limits, Source};
 /// Ends with a `throw`, because a return would check the limit again and hide the sum.
 const SUM: &str = "let sum = 0; for (const item of [1, 2, 4]) sum += item; throw `sum ${sum}`";
 const ROUNDING: &str = "let sum = 0.5; sum = Math.floor(sum); sum = Math.ceil(sum); return sum";
-
-struct NoNames;
-
-impl Names for NoNames {
-    fn is_ambient(&self, _: &str) -> bool {
-        false
-    }
-
-    fn hint(&self, _: &str) -> Option<String> {
-        None
-    }
-}
 
 fn module(body: &str) -> Module {
     let source = Source::new("module.js", format!("export default () => {{ {body} }}"));

@@ -1,6 +1,6 @@
 //! Compiles and runs one test262 test.
 
-use compiler::functions::{Names, compile_module};
+use compiler::functions::{NoNames, compile_module};
 use vm::data::FunctionIndex;
 use vm::error::Trap;
 use vm::machine::Machine;
@@ -33,18 +33,6 @@ impl<'p> Host<'p> for FixedHost {
     }
 
     fn print(&self, _: String) {}
-}
-
-struct NoNames;
-
-impl Names for NoNames {
-    fn is_ambient(&self, _: &str) -> bool {
-        false
-    }
-
-    fn hint(&self, _: &str) -> Option<String> {
-        None
-    }
 }
 
 /// The error codes for unsupported syntax, names and built-ins.
