@@ -46,6 +46,20 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: r#""" after next,text"#,
     },
     Difference {
+        reason: "QuickJS: a computed key is converted only after its value is evaluated",
+        shows: |program| program.contains("[({") && program.contains("toString"),
+        program: "({ [{ toString: () => t('key', 'a') }]: t('value', 1) })",
+        ours: r#"{"a":1} after key,value"#,
+        quickjs: r#"{"a":1} after value,key"#,
+    },
+    Difference {
+        reason: "QuickJS: `Object.groupBy` converts the key of a new group twice",
+        shows: |program| program.contains("Object.groupBy(") && program.contains("toString"),
+        program: "({ ...Object.groupBy([1], () => ({ toString: () => t('key', 'a') })) })",
+        ours: r#"{"a":[1]} after key"#,
+        quickjs: r#"{"a":[1]} after key,key"#,
+    },
+    Difference {
         reason: "QuickJS: groups of one name may both take part in a match",
         shows: |program| program.contains("RegExp(") && program.contains("(?<n>"),
         program: "RegExp('(?:(?<n>a)|)(?:(?<n>b)|)').source",
