@@ -54,7 +54,7 @@ def totals(results: list[Result]) -> str:
     failed = sum(1 for result in results if result.failure)
     expected = sum(1 for result in results if not result.failure and KNOWN_FAULT in result.name)
     text = f"{len(results) - failed - expected} passed, {failed} failed"
-    return f"{text}, {expected} known faults" if expected else text
+    return f"{text}, {expected} expected to show a known fault" if expected else text
 
 
 def summarize(reports: list[Report], requested: list[str]) -> int:

@@ -39,7 +39,7 @@ class RunnerTest(unittest.TestCase):
 
     def test_a_known_fault_does_not_count_as_passed(self):
         outcome = self.outcome_of(shell("good", "true"), shell("known_fault_one", "true"))
-        self.assertEqual(outcome, ("1 passed, 0 failed, 1 known faults", 0))
+        self.assertEqual(outcome, ("1 passed, 0 failed, 1 expected to show a known fault", 0))
 
     def test_every_kind_of_failure_counts_and_the_other_checks_still_run(self):
         for check in [
