@@ -73,12 +73,12 @@ fn is_a_mixture(order: &Order, references: &[Ledger], unchecked: &[String]) -> b
 
 /// Returns the prefixes of the operations of each deposit whose share has changed while the order was running.
 ///
-/// Edition 3 only warns of that; see `known_fault_a_new_split_of_a_payment_only_causes_a_warning`.
+/// Without `"changedRequests": "confirm"`, edition 3 keeps its released rule and only warns of that.
 fn resized_deposits(world: &World, order: &Order) -> Vec<String> {
     let scripts = order.versions.iter().map(|at| &world.scripts[*at]);
     let mut sizes = BTreeMap::new();
     scripts
-        .filter(|script| EDITION_3.contains(&script.form))
+        .filter(|script| EDITION_3.contains(&script.form) && !world.confirms_requests)
         .flat_map(|script| &script.parts)
         .filter(|part| part.kind == Kind::Deposit)
         .filter(|part| *sizes.entry(part.id).or_insert(part.size) != part.size)
@@ -206,6 +206,12 @@ fn the_oracle_finds_the_wrong_moves_that_flags_allow() {
 #[test]
 fn a_wrong_replay_of_the_current_program_excuses_no_difference() {
     assert!(!run(EARLIER_EDITIONS, 3473, 1, true, 0..0).contains_key("wrong"));
+}
+
+/// The edit moves some lines from a deposit that the run has paid to the final payment.
+#[test]
+fn a_workflow_does_not_follow_a_new_split_of_its_payment() {
+    assert!(!run(EDITION_3, 485_257_937_925, 1, true, 0..0).contains_key("wrong"));
 }
 
 /// The edit moves a payment and makes it smaller, so that a later one would pay for some of its lines again.

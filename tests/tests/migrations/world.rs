@@ -86,6 +86,8 @@ pub(crate) struct Order {
 pub(crate) struct World {
     /// The number of deploys before the manifest gets `"retries": "requests"`.
     deploys_without_resends: usize,
+    /// Whether the manifest has `"changedRequests": "confirm"`.
+    pub confirms_requests: bool,
     form: Form,
     random: Random,
     sandbox: Sandbox<Bank>,
@@ -168,6 +170,7 @@ impl World {
     pub(crate) fn run(seed: u64, form: Form) -> World {
         let mut world = World {
             deploys_without_resends: [0, usize::MAX, 1][(seed % 3) as usize],
+            confirms_requests: !seed.is_multiple_of(4),
             form,
             random: Random(seed),
             sandbox: Sandbox::empty(
@@ -216,10 +219,14 @@ impl World {
             ("node_modules/each/index.js", PACKAGE.to_owned()),
         ];
         let mut files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text)));
+        let mut manifest = serde_json::json!({ "edition": 1 });
         if self.programs.len() >= self.deploys_without_resends {
-            let (name, text) = tests::MANIFEST;
-            files.insert(name.to_owned(), text.to_owned());
+            manifest["retries"] = "requests".into();
         }
+        if self.confirms_requests {
+            manifest["changedRequests"] = "confirm".into();
+        }
+        files.insert(compiler::modules::MANIFEST.to_owned(), manifest.to_string());
         let compiled = compiler::compile_files("order.ts", &files, &BuildLimits::default());
         let program = compiled
             .unwrap_or_else(|error| panic!("{files:?}\n{:?}", error.diagnostics))

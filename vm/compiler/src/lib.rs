@@ -13,6 +13,7 @@ pub mod functions;
 #[cfg(test)]
 mod fuzz;
 mod lints;
+mod migration_rules;
 pub mod modules;
 mod portability;
 mod runtime;

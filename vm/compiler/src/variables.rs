@@ -2,14 +2,11 @@
 //!
 //! The program's hash therefore covers them, and a run keeps its values until it is migrated.
 
-use std::collections::BTreeMap;
-
 use serde_json::json;
-use vm::bytecode::standard::FileOrigin;
 use vm::source::Source;
 use vm::{Edition, Program};
 
-use crate::modules::{FileFormat, FileKind, Graph, Variables};
+use crate::modules::{Graph, Variables};
 use crate::runtime::mentions;
 
 const FILE: &str = "troupe:variables.ts";
@@ -22,18 +19,11 @@ pub(crate) fn add_to(graph: &mut Graph) {
     if graph.project.is_none() && graph.variables.is_empty() || !graph.sources.iter().any(reads) {
         return;
     }
-    let position = graph.runtime_files.len();
-    graph.order.insert(position, graph.sources.len());
     let text = format!("{PREFIX}{}{SUFFIX}", json!(graph.variables));
-    graph.sources.add(Source::new(FILE, text));
-    graph.imports.push(BTreeMap::new());
-    graph.kinds.push(FileKind {
-        format: FileFormat::Module,
-        origin: FileOrigin::Runtime,
-    });
+    graph.add_generated(Source::new(FILE, text));
 }
 
-/// Returns a manifest with which the sources of a program get its edition, retry rules and variables, unless they need none.
+/// Returns a manifest with which the sources of a program get its edition, rules and variables, unless they need none.
 #[must_use]
 pub fn manifest_of(program: &Program) -> Option<String> {
     let file = program.sources().iter().find(|source| source.name == FILE);
@@ -46,6 +36,9 @@ pub fn manifest_of(program: &Program) -> Option<String> {
             json!({ "edition": edition.number(), "variables": variables.unwrap_or_default() });
         if resends_requests(program) {
             manifest["retries"] = json!("requests");
+        }
+        if program.confirms_changed_requests() {
+            manifest["changedRequests"] = json!("confirm");
         }
         format!("{manifest:#}\n")
     })
@@ -70,11 +63,13 @@ fn has_setting(program: &Program, setting: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use crate::modules::MANIFEST;
 
     #[test]
-    fn the_manifest_of_a_program_reproduces_its_retry_rules() {
+    fn the_manifest_of_a_program_reproduces_its_rules() {
         let compile = |manifest: String| {
             let script =
                 "import { workflow } from 'troupe'; export const Main = workflow(async () => 1);";
@@ -86,12 +81,17 @@ mod tests {
                 .unwrap()
                 .program
         };
-        for retries in ["requests", "functions"] {
-            let program = compile(json!({ "edition": 3, "retries": retries }).to_string());
+        for (field, value) in [
+            ("retries", "requests"),
+            ("retries", "functions"),
+            ("changedRequests", "confirm"),
+            ("changedRequests", "warn"),
+        ] {
+            let program = compile(json!({ "edition": 3, field: value }).to_string());
             assert_eq!(
                 compile(manifest_of(&program).unwrap()).hash(),
                 program.hash(),
-                "{retries}"
+                "{field}: {value}"
             );
         }
     }

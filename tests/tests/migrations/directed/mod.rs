@@ -1,5 +1,6 @@
 //! Tests the migration of async and class workers: which edits move a run, what it does next, and why others do not.
 
+mod changed_requests;
 mod classes;
 mod functions;
 mod modules;
@@ -81,6 +82,14 @@ fn context(limits: &Limits) -> TurnContext<'_> {
     }
 }
 
+/// Returns the error with which a service declines a request.
+fn refusal() -> Data {
+    let mut fields = vm::data::PropertyTable::default();
+    fields.insert("message".into(), Data::text("declined"));
+    fields.insert("code".into(), Data::text("E-service-error"));
+    Data::error(vm::data::ErrorKind::Error, fields).unwrap()
+}
+
 impl Run {
     fn start(program: &Arc<Program>) -> Run {
         let identity = Identity {
@@ -109,7 +118,10 @@ impl Run {
         run
     }
 
-    /// Delivers an input: `timer`, `cancel`, `reply`, `prune`, a call such as `add(2)`, or a JSON message.
+    /// Delivers an input: `timer`, `cancel`, `prune`, a call such as `add(2)`, or a JSON message.
+    ///
+    /// The oldest open call ends with `reply`, `refuse`, or an HTTP response such as `status=200`. With `answer`, an
+    /// operator decides that a request has succeeded.
     fn step(&mut self, program: &Program, input: &str) {
         let json = |text: &str| Data::from_json(text, &Limits::default()).unwrap();
         let input = match (input, input.split_once('(')) {
@@ -118,10 +130,15 @@ impl Run {
             },
             ("prune", _) => return self.history.clear(),
             ("cancel", _) => Input::Cancel,
-            ("reply", _) => Input::Reply {
-                call: self.calls.pop_front().expect("a call is open"),
-                body: json("5"),
-                sender: None,
+            ("reply", _) => self.reply(json("5")),
+            ("refuse", _) => self.reply(refusal()),
+            _ if let Some(status) = input.strip_prefix("status=") => self.reply(json(&format!(
+                r#"{{"status":{status},"headers":{{}},"body":""}}"#
+            ))),
+            ("answer", _) => Input::Message {
+                body: json(r#"{"action":"answer","value":{"status":200,"headers":{},"body":""}}"#),
+                sender: Some(Address::keyed(vm::reserved::OPERATOR, "1")),
+                call: None,
             },
             (_, Some((name, arguments))) => Input::Message {
                 body: json(&format!(
@@ -141,6 +158,14 @@ impl Run {
             },
         };
         self.deliver(program, input);
+    }
+
+    fn reply(&mut self, body: Data) -> Input {
+        Input::Reply {
+            call: self.calls.pop_front().expect("a call is open"),
+            body,
+            sender: None,
+        }
     }
 
     fn deliver(&mut self, program: &Program, input: Input) {

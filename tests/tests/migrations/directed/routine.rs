@@ -130,20 +130,3 @@ fn a_new_variable_is_computed_only_from_what_has_not_changed() {
         ["const id = Math.random() @@ emit(id)", "const x = `${Math.random()}` @@ emit(x)", "", "timer prune |", "stays: needs the variable `x`"],
     ]);
 }
-
-/// The run pays 30 and then 80 of 100. The check cannot tell a new split from a new price, which needs no decision.
-#[test]
-fn known_fault_a_new_split_of_a_payment_only_causes_a_warning() {
-    let order = |body: &str| {
-        format!(
-            "import {{ service, sleep, workflow }} from 'troupe'; const bank = service('Bank');
-            export const W = workflow(async () => {{ {body} }});"
-        )
-    };
-    let old = "await bank.deposit(30); await sleep(5); await bank.settle(70)";
-    let new = "await bank.deposit(20); await sleep(5); await bank.settle(80)";
-    check(
-        order,
-        &[[old, new, "", "reply | timer", "(Changed) Bank:settle"]],
-    );
-}

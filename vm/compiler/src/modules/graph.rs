@@ -203,6 +203,18 @@ impl Graph {
         }
     }
 
+    /// Adds a generated module, which runs after the files of the runtime and before those of the script.
+    pub(crate) fn add_generated(&mut self, source: Source) {
+        self.order
+            .insert(self.runtime_files.len(), self.sources.len());
+        self.sources.add(source);
+        self.imports.push(BTreeMap::new());
+        self.kinds.push(FileKind {
+            format: FileFormat::Module,
+            origin: FileOrigin::Runtime,
+        });
+    }
+
     /// Returns whether the program's steps follow the rules of `"retries": "requests"`.
     pub(crate) fn resends_requests(&self) -> bool {
         let retries = self.project.as_ref().and_then(|project| project.retries);

@@ -76,6 +76,8 @@ struct Manifest {
     edition: u32,
     retries: Option<Retries>,
     renames: Option<Renames>,
+    #[serde(rename = "changedRequests")]
+    changed_requests: Option<ChangedRequests>,
     streams: Option<Streams>,
     #[serde(default)]
     entries: Vec<String>,
@@ -100,6 +102,14 @@ struct Manifest {
 #[serde(rename_all = "lowercase")]
 enum Renames {
     Explicit,
+    Warn,
+}
+
+/// The behaviour of a migration if a run has sent a request that the new code would send with other contents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum ChangedRequests {
+    Confirm,
     Warn,
 }
 
@@ -160,6 +170,8 @@ pub struct Project {
     pub retries: Option<Retries>,
     /// Whether a deploy is refused if a worker may have been renamed without `formerNames`.
     pub has_explicit_renames: bool,
+    /// Whether a migration needs `--accept requests` if a past request of a run has changed.
+    pub confirms_changed_requests: bool,
     /// Whether programs keep the streams of earlier releases, so that instances which hold one can move to them.
     pub polyfills_streams: bool,
     /// The entry files, relative to the directory. A file name can contain one `*`.
@@ -319,6 +331,7 @@ impl Manifest {
             edition,
             retries: self.retries,
             has_explicit_renames: self.renames == Some(Renames::Explicit),
+            confirms_changed_requests: self.changed_requests == Some(ChangedRequests::Confirm),
             polyfills_streams: self.streams == Some(Streams::Polyfill),
             entries: self.entries,
             required: (self.variables.iter())

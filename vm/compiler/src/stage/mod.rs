@@ -208,6 +208,7 @@ fn compile_once(
             limits.program_bytes *= PACKAGE_PROGRAM_FACTOR;
         }
         crate::variables::add_to(&mut graph);
+        crate::migration_rules::add_to(&mut graph);
         compile_graph(
             &graph,
             import_errors,

@@ -232,6 +232,14 @@ impl Action {
             || (self.is_http() && is_read("Http", &self.message))
     }
 
+    /// Returns whether a reply to this action reports a failure.
+    pub(super) fn is_failed_by(&self, reply: &Data) -> bool {
+        let has_error_status =
+            matches!(reply.property("status"), Some(Data::Number(status)) if *status >= 400.0);
+        let has_no_response = reply.property("type") == Some(&Data::text("error"));
+        matches!(reply, Data::Error(_)) || (self.is_http() && (has_error_status || has_no_response))
+    }
+
     /// Returns either the idempotency headers or the others, without the version of the sending library.
     fn headers(&self, of_keys: bool) -> Vec<(String, &Data)> {
         let Some(Data::Object(headers)) =
@@ -258,11 +266,6 @@ impl Action {
 
     /// Returns whether a receiver could not tell two actions of one form and target apart.
     pub(super) fn equals(&self, other: &Action) -> bool {
-        let is_same_field =
-            |name: &&str| match (self.message.property(name), other.message.property(name)) {
-                (Some(own), Some(other)) => is_same_data(own, other),
-                (own, other) => own == other,
-            };
         let has_same_headers = || {
             let [own, other] = [self, other].map(|action| action.headers(false));
             let mut pairs = own.iter().zip(&other);
@@ -271,9 +274,17 @@ impl Action {
         };
         (self.to == other.to || self.form == Form::Child)
             && (is_same_data(&self.message, &other.message)
-                || (self.is_http()
-                    && crate::protocol::HTTP_FIELDS.iter().all(is_same_field)
-                    && has_same_headers()))
+                || (self.equals_except_headers(other) && has_same_headers()))
+    }
+
+    /// Returns whether two HTTP requests are equal apart from their headers.
+    pub(super) fn equals_except_headers(&self, other: &Action) -> bool {
+        let is_same_field =
+            |name: &&str| match (self.message.property(name), other.message.property(name)) {
+                (Some(own), Some(other)) => is_same_data(own, other),
+                (own, other) => own == other,
+            };
+        self.is_http() && crate::protocol::HTTP_FIELDS.iter().all(is_same_field)
     }
 
     /// Returns whether two equal actions differ in the tag of a placeholder that is part of the hash by which a retry

@@ -14,6 +14,8 @@ pub(super) struct Finding {
     pub(super) step: Option<String>,
     /// Whether it involves no amount and no side effect, so that the replayed variables are still true.
     pub(super) is_minor: bool,
+    /// Whether it is a change that cannot have moved any work to or from a later request.
+    pub(super) moves_no_work: bool,
 }
 
 impl From<Difference> for Finding {
@@ -24,6 +26,7 @@ impl From<Difference> for Finding {
             name: String::new(),
             step: None,
             is_minor: false,
+            moves_no_work: false,
         }
     }
 }
@@ -41,6 +44,7 @@ impl Finding {
             name: action.name.clone(),
             step: action.step.clone(),
             is_minor: action.is_harmless(),
+            moves_no_work: kind == DifferenceKind::Output,
         }
     }
 
@@ -63,13 +67,21 @@ impl Finding {
         )
     }
 
-    pub(super) fn changed(old: &Action, new: &Action) -> Finding {
+    /// Describes two paired actions that differ.
+    ///
+    /// A request that `has_failed` has done no work as far as the run knows. If it may have, the run stops before a retry
+    /// with other contents.
+    pub(super) fn changed(old: &Action, new: &Action, has_failed: bool) -> Finding {
         let [did, mut would] = excerpts([old, new].map(Action::describe));
         if did == would {
             would = "sent it with other headers or data".to_owned();
         }
         Finding {
             is_minor: old.has_same_amounts(new),
+            moves_no_work: has_failed
+                || old.form == Form::Reply
+                || (old.is_harmless() && new.is_harmless())
+                || old.equals_except_headers(new),
             ..Finding::of(
                 DifferenceKind::Changed,
                 old,

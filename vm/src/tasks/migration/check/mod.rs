@@ -279,6 +279,7 @@ impl<'a> TaskChecker<'a> {
                 .sides
                 .iter()
                 .any(|(program, _)| program.edition().confirms_migrations()),
+            records_steps: self.sides[0].0.edition().records_steps(),
             remainders: [self.remainder(0, old), self.remainder(1, new)],
             wholes,
             is_between_messages: false,

@@ -1,7 +1,7 @@
 //! Decides which differences prevent a migration.
 //!
-//! In edition 2 they all do, until the user accepts them. Edition 1 only warns of those that cannot affect the rest of
-//! the run.
+//! From edition 2 on they all do, until the user accepts them. Edition 1 only warns of those that cannot affect the rest
+//! of the run, and edition 3 of those that move no work between requests.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -14,6 +14,8 @@ use crate::protocol::migration::{AcceptedRisks, Blocker, Difference, DifferenceK
 pub(super) struct Policy {
     pub(super) accepted: AcceptedRisks,
     pub(super) is_strict: bool,
+    /// Whether the run never sends a finished request again, and stops before a retry that differs.
+    pub(super) records_steps: bool,
     pub(super) remainders: [Rc<Remainder>; 2],
     /// All code of the worker.
     pub(super) wholes: [Rc<Remainder>; 2],
@@ -112,6 +114,7 @@ impl Policy {
     pub(super) fn check(&self, findings: &[Finding]) -> Result<(), Blocker> {
         let serious = findings
             .iter()
+            .filter(|finding| !(self.records_steps && finding.moves_no_work))
             .filter(|finding| self.is_strict || !self.is_harmless(finding, findings));
         let mut serious: Vec<&Difference> = serious.map(|finding| &finding.difference).collect();
         // Accepting that a retry may differ includes the difference itself.

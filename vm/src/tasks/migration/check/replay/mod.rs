@@ -363,7 +363,8 @@ impl<'a> Replay<'a> {
             _ => self.make_up_reply(&new),
         }
         if !needs_equal && !old.equals(&new) {
-            self.findings.push(Finding::changed(old, &new));
+            let has_failed = self.past.has_failed(old);
+            self.findings.push(Finding::changed(old, &new, has_failed));
         }
         self.pairs.push((old, new));
         None

@@ -1,0 +1,184 @@
+//! Edits of a request that a workflow has already sent, with and without `"changedRequests": "confirm"`.
+
+use super::{check, outcome};
+
+const ASKS: &str = "stays: [requests]";
+const SPLIT: &str = "await bank.deposit(30); await sleep(5); await bank.settle(70)";
+const NEW_SPLIT: &str = "await bank.deposit(20); await sleep(5); await bank.settle(80)";
+
+fn script(worker: &str, changed_requests: &str, retries: &str) -> String {
+    format!(
+        "import {{ actor, emit, service, sleep, step, workflow }} from 'troupe';
+        const bank = service('Bank');
+        const post = (path, body, headers) => fetch(`http://bank.test/${{path}}`, {{ method: 'POST', body, headers }});
+        export const W = {worker};
+        //// troupe.project.json
+        {{ \"edition\": 3, \"changedRequests\": \"{changed_requests}\", \"retries\": \"{retries}\" }}"
+    )
+}
+
+fn workflow(body: &str, changed_requests: &str) -> String {
+    let worker = format!("workflow(async () => {{ {body} }})");
+    script(&worker, changed_requests, "requests")
+}
+
+fn confirming(body: &str) -> String {
+    workflow(body, "confirm")
+}
+
+/// Without a decision, each of these runs would pay 110 of 100, or ship one item twice.
+#[test]
+fn work_that_moves_to_a_later_request_needs_a_decision() {
+    let edits = [
+        [SPLIT, NEW_SPLIT, "reply |"],
+        // The first payment may still succeed.
+        [SPLIT, NEW_SPLIT, "|"],
+        [
+            "await step('pay', async () => { await bank.deposit(30); await bank.check(); await bank.settle(70) })",
+            "await step('pay', async () => { await bank.deposit(20); await bank.check(); await bank.settle(80) })",
+            "reply |",
+        ],
+        [
+            "for (let i = 0; i < 2; i++) { await bank.pay([30, 70][i]); await sleep(5) }",
+            "for (let i = 0; i < 2; i++) { await bank.pay([20, 80][i]); await sleep(5) }",
+            "reply |",
+        ],
+        // Only code that has already run differs here.
+        [
+            "for (const part of [30, 70]) { await bank.pay(part); await sleep(5) }",
+            "for (const part of [20, 80]) { await bank.pay(part); await sleep(5) }",
+            "reply |",
+        ],
+        [
+            "await bank.ship('desk'); await sleep(5); await bank.ship('lamp')",
+            "await bank.ship('lamp'); await sleep(5); await bank.ship('desk')",
+            "reply |",
+        ],
+        [
+            "await post('deposit', '30'); await sleep(5); await post('settle', '70')",
+            "await post('deposit', '20'); await sleep(5); await post('settle', '80')",
+            "status=200 |",
+        ],
+    ];
+    for retries in ["requests", "functions"] {
+        let wrap = |body: &str| {
+            let worker = format!("workflow(async () => {{ {body} }})");
+            script(&worker, "confirm", retries)
+        };
+        check(
+            wrap,
+            &edits.map(|[old, new, inputs]| [old, new, "", inputs, ASKS]),
+        );
+    }
+}
+
+#[test]
+fn the_flag_is_that_decision() {
+    let moved = "(Changed) Bank:settle";
+    check(
+        confirming,
+        &[[SPLIT, NEW_SPLIT, "requests", "reply | timer", moved]],
+    );
+}
+
+#[test]
+fn the_option_applies_if_either_program_has_it() {
+    for [old, new, asks] in [
+        ["warn", "confirm", "yes"],
+        ["confirm", "warn", "yes"],
+        ["warn", "warn", "no"],
+    ] {
+        let scripts = [workflow(SPLIT, old), workflow(NEW_SPLIT, new)];
+        let actual = outcome(&scripts, "", "reply | timer");
+        match asks {
+            "yes" => assert!(actual.ends_with("[requests]"), "{old} to {new}: {actual}"),
+            _ => assert_eq!(actual, "(Changed) Bank:settle"),
+        }
+    }
+}
+
+#[test]
+fn adding_the_option_changes_no_run() {
+    let scripts = [workflow(SPLIT, "warn"), workflow(SPLIT, "confirm")];
+    assert_eq!(outcome(&scripts, "", "reply prune | timer"), "Bank:settle");
+}
+
+#[test]
+fn a_change_that_moves_no_work_only_causes_a_warning() {
+    let edits = [
+        [
+            "await fetch('http://bank.test/rates?days=1'); await sleep(5); await bank.settle(70)",
+            "await fetch('http://bank.test/rates?days=7'); await sleep(5); await bank.settle(80)",
+            "status=200",
+        ],
+        [
+            "await post('pay', '30', { version: '1' }); await sleep(5); await bank.settle('pay')",
+            "await post('pay', '30', { version: '2' }); await sleep(5); await bank.settle('pay', 1)",
+            "status=200",
+        ],
+        [
+            "await post('deposit', '30'); await sleep(5); await bank.settle(70)",
+            "await post('deposit', '20'); await sleep(5); await bank.settle(80)",
+            "status=402",
+        ],
+        [
+            "await bank.deposit(30).catch(() => {}); await sleep(5); await bank.settle(70)",
+            "await bank.deposit(20).catch(() => {}); await sleep(5); await bank.settle(80)",
+            "refuse",
+        ],
+    ];
+    for [old, new, input] in edits {
+        let inputs = format!("{input} | timer");
+        check(
+            confirming,
+            &[[old, new, "", &inputs, "(Changed) Bank:settle"]],
+        );
+    }
+}
+
+/// The first attempt has no definite outcome, so the step waits for an operator.
+#[test]
+fn a_failed_request_counts_once_an_operator_has_answered_it() {
+    let body = |first: u32| {
+        format!(
+            "await step('deposit', () => post('deposit', '{first}'), {{ idempotent: false }});
+            await sleep(5); await bank.settle({})",
+            100 - first
+        )
+    };
+    let (old, new) = (body(30), body(20));
+    check(
+        confirming,
+        &[
+            [&old, &new, "", "status=500 |", "(Changed)"],
+            [&old, &new, "", "status=500 answer timer |", ASKS],
+        ],
+    );
+}
+
+#[test]
+fn a_method_with_a_changed_payment_finishes_in_the_old_code() {
+    let wrap = |body: &str| {
+        let worker = format!("actor(class {{ async pay() {{ {body} }} }})");
+        script(&worker, "confirm", "requests")
+    };
+    check(
+        wrap,
+        &[
+            [
+                SPLIT,
+                NEW_SPLIT,
+                "",
+                "pay() reply |",
+                "stays: use --accept requests",
+            ],
+            [
+                "emit(1); await sleep(5); await bank.settle(70)",
+                "emit(2); await sleep(5); await bank.settle(80)",
+                "",
+                "pay() | timer",
+                "(Output) Bank:settle",
+            ],
+        ],
+    );
+}
