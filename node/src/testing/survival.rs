@@ -12,6 +12,7 @@ use sandbox::recording::{
 };
 use serde_json::Value;
 use server::deployment::accepted_risks;
+use vm::migration::AcceptedRisks;
 
 use super::bundle::{Bundle, TestScript};
 use super::locations::script_error;
@@ -59,11 +60,8 @@ pub(super) fn install<'js>(
     define(ctx, native, "survive", survive)
 }
 
-/// Parses the `accept` and `place` options, which correspond to the flags of `troupe deploy`.
-fn migration_options(
-    accept: &[String],
-    place: &[String],
-) -> std::result::Result<MigrationOptions, String> {
+/// Parses the `accept` option, which corresponds to the flag of `troupe deploy`.
+pub(super) fn parse_accept(accept: &[String]) -> std::result::Result<AcceptedRisks, String> {
     let accept = accept.iter().map(|word| {
         let known = serde_json::from_value::<Accept>(Value::from(word.as_str()));
         known.map_err(|_| {
@@ -71,9 +69,16 @@ fn migration_options(
         })
     });
     let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
+    Ok(accepted_risks(&accept))
+}
+
+fn migration_options(
+    accept: &[String],
+    place: &[String],
+) -> std::result::Result<MigrationOptions, String> {
     let pairs = place.iter().map(|pair| pair.parse());
     Ok(MigrationOptions {
-        accepted: accepted_risks(&accept),
+        accepted: parse_accept(accept)?,
         pairs: pairs.collect::<std::result::Result<_, _>>()?,
     })
 }

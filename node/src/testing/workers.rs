@@ -16,6 +16,7 @@ use vm::{CallId, Data, Intent, Limits, codes};
 
 use super::bundle::Bundle;
 use super::limits::OUTPUT_LINES;
+use super::survival::parse_accept;
 use super::values::{error_of, value_of};
 
 /// The state shared by the native functions of one test file.
@@ -184,13 +185,19 @@ impl Shared {
         ctx: &Ctx<'_>,
         id: u32,
         fixed: Option<u32>,
+        accept: &[String],
         decision: Option<String>,
     ) -> Result<()> {
+        let accepted = parse_accept(accept).map_err(|error| Exception::throw_type(ctx, &error))?;
         let decision = decision.map(|json| data(ctx, &json)).transpose()?;
         let script = fixed.and_then(|at| self.bundle.scripts.get(at as usize));
         self.inspect(ctx, id, |_| ())?;
         self.with(ctx, id, |worker| {
-            worker.decide(script.map(|fixed| &fixed.script), decision.as_ref())
+            worker.decide(
+                script.map(|fixed| &fixed.script),
+                accepted,
+                decision.as_ref(),
+            )
         })?;
         if let (Some(at), Some(tested)) = (fixed, self.workers.borrow_mut().get_mut(id as usize)) {
             tested.script = tested.script.and(Some(at as usize));
@@ -265,9 +272,12 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<Object
     install_views(ctx, &native, shared)?;
     install_status(ctx, &native, shared)?;
     let own = shared.clone();
-    let resume = move |ctx: Ctx<'js>, id: u32, fixed: Option<u32>, decision: Option<String>| {
-        own.resume(&ctx, id, fixed, decision)
-    };
+    let resume =
+        move |ctx: Ctx<'js>,
+              id: u32,
+              fixed: Option<u32>,
+              accept: Vec<String>,
+              decision: Option<String>| { own.resume(&ctx, id, fixed, &accept, decision) };
     define(ctx, &native, "resume", resume)?;
     let duration = |text: String| vm::duration_ms(&text).map(|ms| ms as f64);
     define(ctx, &native, "duration", duration)?;

@@ -16,16 +16,18 @@ impl TestWorker {
     /// # Errors
     /// Fails without a change if no run is suspended, or a run cannot migrate.
     pub fn resume(&mut self, fixed: Option<&Script>) -> Result<(), TestError> {
-        self.decide(fixed, None)
+        self.decide(fixed, AcceptedRisks::default(), None)
     }
 
-    /// Like [`TestWorker::resume`], with a decision such as `{ "action": "resend" }` about a request in doubt.
+    /// Like [`TestWorker::resume`], with the risks that the migration may take, and a decision such as
+    /// `{ "action": "resend" }` about a request in doubt.
     ///
     /// # Errors
     /// As for [`TestWorker::resume`].
     pub fn decide(
         &mut self,
         fixed: Option<&Script>,
+        accepted: AcceptedRisks,
         decision: Option<&vm::Data>,
     ) -> Result<(), TestError> {
         let none = || TestError::NotResumed("no run is suspended".to_owned());
@@ -47,7 +49,9 @@ impl TestWorker {
             .map(Script::program)
             .filter(|fixed| fixed.hash() != self.program.hash())
         {
-            let plans = runs.iter().map(|run| running.plan(&run.address, fixed));
+            let plans = runs
+                .iter()
+                .map(|run| running.plan(&run.address, fixed, accepted));
             let plans: Vec<Plan> = plans.collect::<Result<_, _>>()?;
             running.sandbox.deploy(fixed, &[&self.name])?;
             for (run, plan) in runs.iter().zip(&plans) {
@@ -72,21 +76,27 @@ impl TestWorker {
 
 impl Running {
     /// Plans the migration of a run, and tries it on a copy.
-    fn plan(&self, instance: &Address, fixed: &Program) -> Result<Plan, TestError> {
+    fn plan(
+        &self,
+        instance: &Address,
+        fixed: &Program,
+        accepted: AcceptedRisks,
+    ) -> Result<Plan, TestError> {
         let refused = |reason: &dyn std::fmt::Display| {
             TestError::NotResumed(format!("{instance} cannot migrate: {reason}"))
         };
-        let plan = Plan::new(
-            &self.program,
-            fixed,
-            instance.name(),
-            AcceptedRisks::default(),
-        )
-        .map_err(|error| refused(&error))?;
+        let plan = Plan::new(&self.program, fixed, instance.name(), accepted)
+            .map_err(|error| refused(&error))?;
         if let Some(view) = self.view(instance)
             && let Some(checked) = self.sandbox.check_migration(&view, fixed, &plan)?
         {
-            checked.outcome.map_err(|blocker| refused(&blocker))?;
+            checked.outcome.map_err(|blocker| {
+                let advice = blocker.accept_value().map(|values| {
+                    let list: Vec<&str> = values.split(',').collect();
+                    format!("; to proceed, pass {{ accept: {list:?} }} after the fixed worker")
+                });
+                refused(&format!("{blocker}{}", advice.unwrap_or_default()))
+            })?;
         }
         Ok(plan)
     }

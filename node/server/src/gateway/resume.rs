@@ -223,7 +223,8 @@ impl Gateway {
         );
         message.extend(match blocker.accept_value() {
             Some(values) => Some(format!(
-                "; to proceed, deploy with --migrate --accept {values}, and resume again"
+                "; to proceed, run `troupe migrate {} --accept {values}`, and resume again",
+                target.name()
             )),
             None => fix
                 .plan

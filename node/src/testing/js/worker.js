@@ -109,14 +109,14 @@ export class WorkerUnderTest {
   }
 
   /** Resumes the suspended runs, after migrating all runs to the script that exports the worker `fixed`. */
-  resume(fixed) {
+  resume(fixed, { accept = [] } = {}) {
     const action = typeof fixed === "object" && !owners.has(fixed) ? Object.keys(fixed ?? {})[0] : undefined;
     if (["resend", "answer", "fail"].includes(action)) {
-      native.resume(this.#id, undefined, json({ action, value: fixed.answer, message: fixed.fail }, "a decision"));
+      native.resume(this.#id, undefined, [], json({ action, value: fixed.answer, message: fixed.fail }, "a decision"));
       return this.#served();
     }
     if (fixed !== undefined && !owners.has(fixed)) throw new TypeError(`\`resume\` needs a worker of the fixed script, got ${show(fixed)}`);
-    native.resume(this.#id, owners.get(fixed)?.script, undefined);
+    native.resume(this.#id, owners.get(fixed)?.script, [accept].flat(), undefined);
     return this.#served();
   }
 
