@@ -23,7 +23,7 @@ use crate::codes;
 use crate::message::Body;
 use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, StackLine, TurnInput};
 
-pub(crate) use migration::past_turn;
+pub(crate) use migration::{past_turn, rolled_back_turn};
 pub use view::RunView;
 
 /// The engine for compiled scripts.

@@ -248,6 +248,10 @@ impl MigrationCheck<'_> {
                 }
             }
         }
+        if !steps.is_empty() {
+            let records = records.iter().map(|(_, step)| step);
+            steps.extend(records.filter_map(script::rolled_back_turn));
+        }
         Ok(Some(steps)
             .filter(|steps| !steps.is_empty())
             .ok_or(if is_cut {

@@ -1,5 +1,6 @@
 //! Tests operator tasks: pausing, counting, metrics, `troupe doctor`, loss of quorum, and the gateway's limits.
 
+mod changed_requests;
 mod console;
 mod declined;
 mod details;

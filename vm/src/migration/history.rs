@@ -30,6 +30,8 @@ pub enum PastStep {
         /// The semantics version.
         semantics: Semantics,
     },
+    /// The input of a turn that was rolled back. It is not replayed, so its place among the steps does not matter.
+    RolledBack(Input),
 }
 
 /// The reason why a run cannot be replayed.
@@ -77,6 +79,10 @@ pub(super) fn past_of(
             PastStep::State(program, worker) => {
                 past.note_migration(worker.tasks.as_deref());
                 run = Some((program, worker));
+                continue;
+            }
+            PastStep::RolledBack(input) => {
+                past.note_rolled_back(input);
                 continue;
             }
             PastStep::Turn {

@@ -99,3 +99,13 @@ pub(crate) fn past_turn(step: &HistoryRecord) -> Option<PastStep> {
         semantics: *step.details.semantics.end(),
     })
 }
+
+/// Converts a step of history for a replay, if the run has failed or was suspended in its turn.
+pub(crate) fn rolled_back_turn(step: &HistoryRecord) -> Option<PastStep> {
+    let has_stopped = matches!(
+        step.outcome,
+        TurnOutcome::Failed(_) | TurnOutcome::Trapped(_) | TurnOutcome::Suspended(_)
+    );
+    let input = Some(&step.input).filter(|input| has_stopped && input.runs_script())?;
+    script_input(input).ok().map(PastStep::RolledBack)
+}

@@ -136,22 +136,47 @@ fn a_change_that_moves_no_work_only_causes_a_warning() {
     }
 }
 
-/// The first attempt has no definite outcome, so the step waits for an operator.
 #[test]
-fn a_failed_request_counts_once_an_operator_has_answered_it() {
-    let body = |first: u32| {
+fn a_request_without_a_definite_rejection_counts_as_sent() {
+    for (options, status) in [
+        ("{}", 503),
+        ("{}", 429),
+        ("{ idempotent: false }", 500),
+        ("{ retry: false, otherwise: () => null }", 504),
+        ("{}", 409),
+    ] {
+        let [old, new] = [30, 20].map(|first| {
+            format!(
+                "await step('deposit', async () => {{ await post('deposit', '{first}') }}, {options});
+                await sleep(5); await bank.settle(100 - {first})"
+            )
+        });
+        let inputs = format!("status={status} |");
+        check(confirming, &[[&old, &new, "", &inputs, ASKS]]);
+    }
+}
+
+/// A report shows only the first difference in a long request.
+#[test]
+fn an_accepted_change_does_not_cover_another_change_of_the_same_request() {
+    let body = |title: &str, first: u32, last: u32| {
         format!(
-            "await step('deposit', () => post('deposit', '{first}'), {{ idempotent: false }});
-            await sleep(5); await bank.settle({})",
-            100 - first
+            "await post('deposit', '{title}' + '.'.repeat(500) + '{first}');
+            await sleep(5); await sleep(5); await bank.settle({last})"
         )
     };
-    let (old, new) = (body(30), body(20));
+    let old = body("Order", 30, 70);
+    let then = |next: String| format!("{} >>> {next}", body("Your order", 30, 70));
+    let (split, other) = (
+        then(body("Your order", 20, 80)),
+        then(body("Your order", 30, 75)),
+    );
+    let inputs = "status=200 | timer | timer";
     check(
         confirming,
         &[
-            [&old, &new, "", "status=500 |", "(Changed)"],
-            [&old, &new, "", "status=500 answer timer |", ASKS],
+            [&old, &split, "requests", inputs, ASKS],
+            [&old, &other, "requests", inputs, "(Changed) Bank:settle"],
         ],
     );
 }

@@ -120,8 +120,7 @@ impl Run {
 
     /// Delivers an input: `timer`, `cancel`, `prune`, a call such as `add(2)`, or a JSON message.
     ///
-    /// The oldest open call ends with `reply`, `refuse`, or an HTTP response such as `status=200`. With `answer`, an
-    /// operator decides that a request has succeeded.
+    /// The oldest open call ends with `reply`, `refuse`, or an HTTP response such as `status=200`.
     fn step(&mut self, program: &Program, input: &str) {
         let json = |text: &str| Data::from_json(text, &Limits::default()).unwrap();
         let input = match (input, input.split_once('(')) {
@@ -135,11 +134,6 @@ impl Run {
             _ if let Some(status) = input.strip_prefix("status=") => self.reply(json(&format!(
                 r#"{{"status":{status},"headers":{{}},"body":""}}"#
             ))),
-            ("answer", _) => Input::Message {
-                body: json(r#"{"action":"answer","value":{"status":200,"headers":{},"body":""}}"#),
-                sender: Some(Address::keyed(vm::reserved::OPERATOR, "1")),
-                call: None,
-            },
             (_, Some((name, arguments))) => Input::Message {
                 body: json(&format!(
                     r#"{{"type":"{name}","args":[{}]}}"#,

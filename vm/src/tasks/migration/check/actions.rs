@@ -1,8 +1,11 @@
 //! [`Action`]: an effect of a turn that others can observe, in a form that can be compared between programs.
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use super::secrets::{is_same_data, is_same_text};
 use crate::protocol::{
-    CallId, Effect, Intent, Note, StepKey, Target, Turn, is_read, request_of, reserved, target_of,
+    CallId, Effect, Intent, Note, StepKey, Target, Turn, is_definite, is_read, is_refused_by_node,
+    is_retryable, request_of, reserved, target_of,
 };
 use js::data::{Address, Data};
 
@@ -232,12 +235,30 @@ impl Action {
             || (self.is_http() && is_read("Http", &self.message))
     }
 
-    /// Returns whether a reply to this action reports a failure.
-    pub(super) fn is_failed_by(&self, reply: &Data) -> bool {
-        let has_error_status =
-            matches!(reply.property("status"), Some(Data::Number(status)) if *status >= 400.0);
-        let has_no_response = reply.property("type") == Some(&Data::text("error"));
-        matches!(reply, Data::Error(_)) || (self.is_http() && (has_error_status || has_no_response))
+    /// Returns whether a reply is a definite rejection of this action. After any other failure, the request may have had
+    /// its effect, or may still be resent with its old contents.
+    pub(super) fn is_rejected_by(&self, reply: &Data) -> bool {
+        match (reply, reply.property("status")) {
+            (Data::Error(error), _) => {
+                // A method or a child passes on a transient error if it has not learned the outcome of its own request.
+                let thrown = error.properties().get(&"value".into()).map(Data::to_plain);
+                let is_passing =
+                    |thrown: Data| thrown.property("passing") == Some(&Data::Boolean(true));
+                is_definite(error) && !thrown.is_some_and(is_passing)
+            }
+            _ if !self.is_http() => false,
+            // Status 409 can mean that the work is already done.
+            (_, Some(Data::Number(status))) => {
+                *status >= 400.0 && !is_retryable(*status as u16, true)
+            }
+            _ => is_refused_by_node(reply),
+        }
+    }
+
+    /// Returns a hash of what the action sends, without its headers.
+    pub(super) fn digest(&self) -> u64 {
+        let service = self.to.as_ref().map_or("", |to| &to.name);
+        xxh3_64(&request_of(service, &self.message))
     }
 
     /// Returns either the idempotency headers or the others, without the version of the sending library.

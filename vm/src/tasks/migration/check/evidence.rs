@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::findings::Finding;
+use super::findings::{Finding, Identity};
 use super::past::{Past, RunState};
 use super::replay::{Replay, Strategy};
 use super::variables::{Comparison, Heap};
@@ -21,7 +21,7 @@ pub(super) struct Evidence<'a> {
     /// The differences in requests and variables.
     pub(super) findings: Vec<Finding>,
     /// The differences that the run's current program has too. An earlier migration has accepted them.
-    known: BTreeSet<(String, String)>,
+    known: BTreeSet<Identity>,
     /// The number of undos in the replay on the current program.
     known_undos: Option<usize>,
     /// Whether the replay's heap depends on made-up replies.
@@ -268,20 +268,13 @@ impl Evidence<'_> {
         self.is_true = values.as_ref().is_none_or(Vec::is_empty)
             || (self.findings.is_empty() && !current.findings.is_empty());
         self.known_undos = tasks.map(|tasks| undo_count(tasks.table()));
-        let requests = current
-            .findings
-            .into_iter()
-            .map(|finding| finding.difference);
-        self.known.extend(
-            requests
-                .chain(values.into_iter().flatten())
-                .map(|known| (known.did, known.would)),
-        );
+        let values = values.into_iter().flatten().map(Finding::from);
+        let findings = current.findings.into_iter().chain(values);
+        self.known.extend(findings.map(|known| known.identity()));
     }
 
     pub(super) fn is_known(&self, finding: &Finding) -> bool {
-        let Difference { did, would, .. } = &finding.difference;
-        !self.known.is_empty() && self.known.contains(&(did.clone(), would.clone()))
+        !self.known.is_empty() && self.known.contains(&finding.identity())
     }
 
     fn has_skipped(&self) -> bool {

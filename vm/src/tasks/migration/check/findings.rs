@@ -16,7 +16,12 @@ pub(super) struct Finding {
     pub(super) is_minor: bool,
     /// Whether it is a change that cannot have moved any work to or from a later request.
     pub(super) moves_no_work: bool,
+    /// The hash of a changed request in the replay, of which the report may show only a part.
+    pub(super) digest: Option<u64>,
 }
+
+/// What the run did and the replay would do, by which two replays recognise the same difference.
+pub(super) type Identity = (String, String, Option<u64>);
 
 impl From<Difference> for Finding {
     fn from(difference: Difference) -> Finding {
@@ -27,6 +32,7 @@ impl From<Difference> for Finding {
             step: None,
             is_minor: false,
             moves_no_work: false,
+            digest: None,
         }
     }
 }
@@ -45,6 +51,7 @@ impl Finding {
             step: action.step.clone(),
             is_minor: action.is_harmless(),
             moves_no_work: kind == DifferenceKind::Output,
+            digest: None,
         }
     }
 
@@ -67,21 +74,19 @@ impl Finding {
         )
     }
 
-    /// Describes two paired actions that differ.
-    ///
-    /// A request that `has_failed` has done no work as far as the run knows. If it may have, the run stops before a retry
-    /// with other contents.
-    pub(super) fn changed(old: &Action, new: &Action, has_failed: bool) -> Finding {
+    /// Describes two paired actions that differ. `was_rejected` is the outcome of the old one.
+    pub(super) fn changed(old: &Action, new: &Action, was_rejected: bool) -> Finding {
         let [did, mut would] = excerpts([old, new].map(Action::describe));
         if did == would {
             would = "sent it with other headers or data".to_owned();
         }
         Finding {
             is_minor: old.has_same_amounts(new),
-            moves_no_work: has_failed
+            moves_no_work: was_rejected
                 || old.form == Form::Reply
                 || (old.is_harmless() && new.is_harmless())
                 || old.equals_except_headers(new),
+            digest: Some(new.digest()),
             ..Finding::of(
                 DifferenceKind::Changed,
                 old,
@@ -108,6 +113,11 @@ impl Finding {
         };
         skipped().next().is_some()
             && !skipped().any(|other| other.difference.would.ends_with(&self.difference.did))
+    }
+
+    pub(super) fn identity(&self) -> Identity {
+        let Difference { did, would, .. } = &self.difference;
+        (did.clone(), would.clone(), self.digest)
     }
 
     pub(super) fn kind(&self) -> DifferenceKind {

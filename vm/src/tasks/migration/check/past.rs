@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::actions::{Action, actions_of};
-use crate::protocol::{CallId, Cause, Effect, Input, Note, RunCore, Turn, TurnContext, reserved};
+use crate::protocol::{CallId, Cause, Effect, Input, Note, RunCore, Turn, TurnContext};
 use crate::tasks::table::Timer;
 use crate::tasks::{Table, Tasks};
 use js::data::Data;
@@ -84,10 +84,8 @@ pub(crate) struct Past {
     pub(super) turns: Vec<PastTurn>,
     pub(super) actions: Vec<Action>,
     pub(super) alarms: BTreeMap<u64, Alarm>,
-    /// The position of the turn with the last reply to each call, by sequence number.
-    replies: BTreeMap<u64, usize>,
-    /// The position of the last turn in which an operator answered a request in place of its receiver.
-    last_answer: Option<usize>,
+    /// The reply to each call, by sequence number.
+    replies: BTreeMap<u64, Data>,
     /// Whether an earlier program ran some of the turns.
     pub(super) has_migrated: bool,
 }
@@ -120,36 +118,20 @@ impl Past {
         }
     }
 
-    /// Returns whether the last reply to an action has reported a failure, and no operator can have overruled it.
-    pub(super) fn has_failed(&self, action: &Action) -> bool {
-        let call = action.number.map(CallId::sequence);
-        let position = call.and_then(|call| self.replies.get(&call).copied());
-        let turn = position
-            .filter(|_| position > self.last_answer)
-            .and_then(|position| self.turns.get(position));
-        turn.is_some_and(
-            |turn| matches!(&turn.input, Input::Reply { body, .. } if action.is_failed_by(body)),
-        )
+    /// Takes note of the input of a turn that was rolled back. A run that has stopped on a reply has still received it.
+    pub(crate) fn note_rolled_back(&mut self, input: Input) {
+        if let Input::Reply { call, body, .. } = input {
+            let call = CallId::sequence(call.number);
+            // An operator may have replaced the reply since.
+            self.replies.entry(call).or_insert(body);
+        }
     }
 
-    /// Takes note of an input that settles a request. It belongs to the next of `turns`.
-    fn note_outcome(&mut self, input: &Input) {
-        let position = self.turns.len();
-        match input {
-            Input::Reply { call, .. } => {
-                self.replies.insert(CallId::sequence(call.number), position);
-            }
-            Input::Message {
-                body,
-                sender: Some(from),
-                ..
-            } if from.name == reserved::OPERATOR
-                && body.property("action") == Some(&Data::text("answer")) =>
-            {
-                self.last_answer = Some(position);
-            }
-            _ => {}
-        }
+    /// Returns whether the reply to an action shows that its receiver has not performed it.
+    pub(super) fn was_rejected(&self, action: &Action) -> bool {
+        let call = action.number.map(CallId::sequence);
+        let reply = call.and_then(|call| self.replies.get(&call));
+        reply.is_some_and(|reply| action.is_rejected_by(reply))
     }
 
     pub(crate) fn set_checkpoint(&mut self, state: RunState) {
@@ -202,7 +184,10 @@ impl Past {
                 .find(|call| call.timer == Some(*timer)),
             _ => None,
         };
-        self.note_outcome(&input);
+        if let Input::Reply { call, body, .. } = &input {
+            self.replies
+                .insert(CallId::sequence(call.number), body.clone());
+        }
         self.actions
             .extend(actions_of(turn, self.turns.len(), calls));
         self.alarms

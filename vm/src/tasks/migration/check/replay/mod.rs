@@ -363,8 +363,9 @@ impl<'a> Replay<'a> {
             _ => self.make_up_reply(&new),
         }
         if !needs_equal && !old.equals(&new) {
-            let has_failed = self.past.has_failed(old);
-            self.findings.push(Finding::changed(old, &new, has_failed));
+            let was_rejected = self.past.was_rejected(old);
+            self.findings
+                .push(Finding::changed(old, &new, was_rejected));
         }
         self.pairs.push((old, new));
         None
