@@ -20,6 +20,7 @@ mod platform;
 mod project;
 mod recordings;
 pub mod report;
+mod risks;
 mod runner;
 mod settings;
 mod survival;

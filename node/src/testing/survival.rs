@@ -4,18 +4,16 @@
 
 use std::rc::Rc;
 
-use api::Accept;
 use rquickjs::{Ctx, Exception, Object, Result};
 use sandbox::recording::{
     BlockedWait, Difference, MigrationFailure, MigrationOptions, MigrationReport, RecordingError,
     read,
 };
 use serde_json::Value;
-use server::deployment::accepted_risks;
-use vm::migration::AcceptedRisks;
 
 use super::bundle::{Bundle, TestScript};
 use super::locations::script_error;
+use super::risks::parse_accept;
 use super::workers::{Shared, define};
 use crate::output;
 
@@ -60,18 +58,7 @@ pub(super) fn install<'js>(
     define(ctx, native, "survive", survive)
 }
 
-/// Parses the `accept` option, which corresponds to the flag of `troupe deploy`.
-pub(super) fn parse_accept(accept: &[String]) -> std::result::Result<AcceptedRisks, String> {
-    let accept = accept.iter().map(|word| {
-        let known = serde_json::from_value::<Accept>(Value::from(word.as_str()));
-        known.map_err(|_| {
-            format!("invalid `accept` value `{word}`; expected order, keys, undo, lost, shape, requests, values, history or recompute")
-        })
-    });
-    let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
-    Ok(accepted_risks(&accept))
-}
-
+/// Parses the `accept` and `place` options, which correspond to the flags of `troupe deploy`.
 fn migration_options(
     accept: &[String],
     place: &[String],

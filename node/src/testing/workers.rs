@@ -16,7 +16,7 @@ use vm::{CallId, Data, Intent, Limits, codes};
 
 use super::bundle::Bundle;
 use super::limits::OUTPUT_LINES;
-use super::survival::parse_accept;
+use super::risks::parse_accept;
 use super::values::{error_of, value_of};
 
 /// The state shared by the native functions of one test file.

@@ -62,6 +62,11 @@ impl NoHistory {
     }
 }
 
+/// Returns whether a run is between two parts of a divided turn.
+fn is_divided(tasks: &Tasks) -> bool {
+    tasks.table().continuation().is_some()
+}
+
 /// Returns the past of `present`, a run of the program `old`, and the number of instructions that it took.
 pub(super) fn past_of(
     steps: Vec<PastStep>,
@@ -69,7 +74,6 @@ pub(super) fn past_of(
     plan: &TaskPlan,
     limits: &Limits,
 ) -> Result<(Past, u64), NoHistory> {
-    let is_divided = |tasks: &Tasks| tasks.table().continuation().is_some();
     if present.tasks.as_deref().is_some_and(is_divided) {
         return Err(NoHistory::Divided);
     }
