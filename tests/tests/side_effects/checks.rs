@@ -169,6 +169,7 @@ fn is_overtaken(trace: &Trace, at: usize) -> bool {
         .filter(|entry| entry.run == spawn.run);
     parent
         .take_while(|entry| entry.action != Action::Kill)
+        .filter(|entry| !is_resent_by_lost_race(trace, at, entry))
         .any(|entry| {
             let text = &trace.versions[entry.version];
             let other = match &entry.action {
@@ -179,6 +180,20 @@ fn is_overtaken(trace: &Trace, at: usize) -> bool {
             let both = other.zip(text.children.get(id));
             both.is_some_and(|(other, own)| !are_concurrent(own, other))
         })
+}
+
+/// Whether `entry` resends a request that `raceLoop` made before the entry at `at`. `Promise.race` does not end the call
+/// that loses, so that call keeps retrying beside the later commands.
+fn is_resent_by_lost_race(trace: &Trace, at: usize, entry: &Entry) -> bool {
+    let Action::Do(step, _) = entry.action else {
+        return false;
+    };
+    let mut lines = trace.versions[entry.version].source.lines();
+    let location = trace.location(entry.version, step);
+    let line = location.and_then(|location| lines.nth(location.line - 1));
+    let mut earlier = trace.entries[..at].iter();
+    line.is_some_and(|line| line.contains("await raceLoop("))
+        && earlier.any(|other| other.run == entry.run && other.action == entry.action)
 }
 
 fn are_concurrent(one: &Location, other: &Location) -> bool {

@@ -133,6 +133,14 @@ fn rare_cases_violate_no_guarantee() {
     }
 }
 
+/// A call that has lost a `Promise.race` resends its request while a child of its run is undoing a saga.
+#[test]
+fn a_resend_does_not_overtake_a_child() {
+    let seed = 707_631_451_136;
+    let world = run(seed, Form::UndoAfter, LATEST, AcceptedRisks::default());
+    assert!(world.violations.is_empty(), "{}", describe(seed, &world));
+}
+
 /// Runs cases until each violation in `missing` has been detected. Panics if one never is.
 fn assert_found(semantics: Semantics, accepted: AcceptedRisks, mut missing: Vec<Violation>) {
     for seed in 0..3_000 {
