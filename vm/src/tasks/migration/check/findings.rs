@@ -20,7 +20,7 @@ pub(super) struct Finding {
     pub(super) digest: Option<u64>,
 }
 
-/// What the run did and the replay would do, by which two replays recognise the same difference.
+/// The key for comparing findings between replays: the old description, the new description and the request hash.
 pub(super) type Identity = (String, String, Option<u64>);
 
 impl From<Difference> for Finding {
