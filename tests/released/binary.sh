@@ -20,7 +20,7 @@ for argument in "$@"; do
     *) if [ -z "$commit" ]; then commit=$argument; else read_options "$argument"; fi ;;
   esac
 done
-commit=${commit:-531bb650}
+commit=${commit:-cb662db7}
 
 repository=$services_dir/../..
 hash=$(git -C "$repository" rev-parse --quiet --verify "$commit^{commit}") ||

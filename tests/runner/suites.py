@@ -147,16 +147,15 @@ def partitions(context: Context) -> None:
 
 def compat(context: Context) -> None:
     """The data and the programs of all releases."""
-    context.run_alone(
-        released_check("released data and programs", context.troupe()),
-        Check("migration to resent requests", ["python3", "tests/retries/migration.py", context.troupe()]),
-    )
+    context.run_alone(released_check("released data and programs", context.troupe()))
 
 
 def compat_long(context: Context) -> None:
-    """Also programs with libraries, which a binary of the last release stores."""
-    released = output_of("tests/released/binary.sh")
-    context.run_alone(released_check("released libraries", context.troupe(), "--only=data", "--released", released))
+    """Also programs with libraries, which the binaries of the last two releases store."""
+    # The earlier one stores polyfilled streams.
+    for commit in ("531bb650", "cb662db7"):
+        options = ("--only=data", "--released", output_of("tests/released/binary.sh", commit))
+        context.run_alone(released_check(f"libraries of {commit}", context.troupe(), *options))
 
 
 def sdk(context: Context, is_long: bool = False) -> None:

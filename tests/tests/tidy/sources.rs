@@ -110,7 +110,7 @@ fn the_listing_has_this_file_from_git_and_from_disk() {
 fn the_listing_has_the_compatibility_check_without_its_data() {
     let sources = all();
     let has = |path: &str| sources.iter().any(|source| source.path == path);
-    let data = "tests/released/surface/help.txt";
+    let data = "tests/released/surface-cb662db7/help.txt";
     assert!(has("tests/released/check.py"));
     assert!(root().join(data).is_file() && !has(data));
 }
