@@ -1,4 +1,4 @@
-// @later-triggers .localeCompare
+// @triggers .localeCompare
 // `localeCompare` without a locale. In edition 1, it compares code units.
 
 import { edition } from "troupe:settings";

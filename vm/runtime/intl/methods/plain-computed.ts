@@ -1,5 +1,5 @@
 // Keeps a method that is called by a computed name from ignoring its locale, as the engine's own methods would.
-// @later-triggers []()
+// @triggers []()
 
 import "./plain-compare.ts";
 import "./plain-dates.ts";

@@ -1,4 +1,4 @@
-// @later-triggers .toLocaleString .toLocaleDateString .toLocaleTimeString
+// @triggers .toLocaleString .toLocaleDateString .toLocaleTimeString
 // The locale methods of `Date` without arguments, which need no locale data. In edition 1, they equal `toString`,
 // `toDateString` and `toTimeString`.
 

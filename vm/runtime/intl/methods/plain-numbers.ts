@@ -1,4 +1,4 @@
-// @later-triggers .toLocaleString
+// @triggers .toLocaleString
 // `toLocaleString` of numbers without arguments, which needs no locale data. In edition 1, it equals `toString`.
 
 import { edition } from "troupe:settings";

@@ -1,5 +1,5 @@
 // Adds the classes of all methods that read a body to a script that calls a method by a computed name.
-// @later-triggers fetch|Request|Response+[]()
+// @triggers fetch|Request|Response+[]()
 
 import "../blob.ts";
 import "../form-data.ts";
