@@ -53,9 +53,6 @@ declare function native<Name extends keyof Natives>(name: Name): Natives[Name];
 
 /** A file that the compiler generates. */
 declare module "troupe:settings" {
-  export const edition: number;
-  /** Whether the program uses the Streams API, other than by reading `body`. */
-  export const usesStreams: boolean;
   /** Whether the program imports a module of Node.js. */
   export const usesNode: boolean;
 }

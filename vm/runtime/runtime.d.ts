@@ -116,13 +116,13 @@ interface Runtime {
   hmac(hash: string, key: BufferSource, data: BufferSource): ArrayBuffer;
   randomBytes(count: number): ArrayBuffer;
   randomUuid(): string;
-  /** In edition 3, the placeholders of the secrets that the script has named in a header. */
+  /** The placeholders of the secrets that the script has named in a header. */
   namedSecrets?: Set<string>;
-  /** In edition 3, tests whether a text is one of the program's variables. */
+  /** Tests whether a text is one of the program's variables. */
   isOwnPlaceholder?(text: string): boolean;
-  /** In edition 3, the next request, if the runtime itself asks the node about a secret. */
+  /** The next request, if the runtime itself asks the node about a secret. */
   secretRequest?: object | undefined;
-  /** Defined in programs whose steps resend requests. */
+  /** Defined by the module `troupe`. */
   deadlineIn?(milliseconds: number): Deadline;
 }
 

@@ -1,6 +1,5 @@
 // The functions that reach services, other workers and HTTP servers. Outside steps, a request is a step of its own.
 
-import { canRecall } from "troupe:retries";
 import { describeCall, describeHttp } from "./contents.ts";
 import { isCancellation, locate, mark, misuse, rememberCalledBug, restoreClass } from "./errors.ts";
 import { resumes, takeRevival } from "./operator.ts";
@@ -11,7 +10,7 @@ import { requestOnce } from "./progress/requests.ts";
 import { isRepeating } from "./progress/retries.ts";
 import { noteReply, watchRaces } from "./races.ts";
 import type { CallOptions, Message, Outgoing, Task } from "./records.ts";
-import { rulesOf } from "./rules.ts";
+import { isLibraryKey, request } from "./retries/index.ts";
 import { withOwnSecrets } from "./secrets.ts";
 import { currentTask, existingTask, nextRequestId, scheduler } from "./tasks.ts";
 
@@ -35,18 +34,18 @@ async function callWorker(caller: Task, kind: string, send: (options: object) =>
   } catch (error) {
     caller.frame.workerCall = undefined;
     // One resume covers all the replies that the run has held.
-    const isHeld = canRecall && (reply as Sent).resumes !== resumes && scheduler("calledBug", error) === "rolled back";
+    const isHeld = (reply as Sent).resumes !== resumes && scheduler("calledBug", error) === "rolled back";
     if (takeRevival() || isHeld) return callWorker(caller, kind, send);
     locate(error);
     rememberCalledBug(error);
-    if (canRecall) scheduler("suspendIfUncaught", error);
+    scheduler("suspendIfUncaught", error);
     restoreClass(error);
     throw isCancellation(error) && (error as Message).passing === undefined && !(error as Message).value ? error : mark(error, "refusal");
   }
 }
 
 function performRequest(caller: Task, outgoing: Outgoing): Promise<unknown> {
-  if (caller.step || outgoing.type !== "worker") return rulesOf(caller.step).request(caller, outgoing);
+  if (caller.step || outgoing.type !== "worker") return request(caller, outgoing);
   const { kind, message, send, options } = outgoing;
   if (options.isOneWay) return send(message, { key: nextRequestId(caller.names, kind) });
   return watchRaces(caller.frame, kind, message, callWorker(caller, kind, all => send(message, { ...all, timeout: options.timeout })));
@@ -55,7 +54,7 @@ function performRequest(caller: Task, outgoing: Outgoing): Promise<unknown> {
 function dispatch(type: "service" | "worker", kind: string, message: unknown, given: CallOptions, send: Outgoing["send"]): Promise<unknown> {
   const caller = currentTask();
   if (progressOf(caller.frame)) return requestOnce(caller, describeCall(type, kind, message, given, send), performRequest);
-  if (caller.step || type === "service") return rulesOf(caller.step).request(caller, describeCall(type, kind, message, given, send));
+  if (caller.step || type === "service") return request(caller, describeCall(type, kind, message, given, send));
   // Stored runs hold the closure below, which a migration finds by this function's name.
   const { timeout } = given;
   return watchRaces(caller.frame, kind, message, callWorker(caller, kind, options => send(message, { ...options, timeout })));
@@ -63,14 +62,13 @@ function dispatch(type: "service" | "worker", kind: string, message: unknown, gi
 
 function callHttp(to: Address, message: Message, options: CallOptions & { key?: unknown; retry?: object } = {}): Promise<unknown> {
   const { timeout, progress, priority, key, retry } = options;
-  // Ignoring a key of a ported script would repeat its request.
+  // Ignoring a key would repeat the request.
   if (key !== undefined || Object.keys(retry ?? {}).length > 0) {
     misuse("E0207", '`key` and `retry` are options of a step, not of `fetch`; write `step("charge", () => fetch(…), { key })`');
   }
   message = withOwnSecrets(message);
   const caller = currentTask();
-  const rules = rulesOf(caller.step);
-  const isKnownKey = (key: string): boolean => rules.isLibraryKey(caller, key);
+  const isKnownKey = (key: string): boolean => isLibraryKey(caller, key);
   const outgoing = describeHttp(message, { timeout, progress, priority }, isKnownKey, (sent, options) => nativeCall(to, sent, options));
   return requestOnce(caller, outgoing, performRequest);
 }

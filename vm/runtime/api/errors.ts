@@ -1,6 +1,5 @@
 // The kinds of error. An error keeps its kind when it is thrown again, or is the cause of another.
 
-import { resendsRequests } from "troupe:retries";
 import type { ErrorKind, Frame } from "./records.ts";
 import { scheduler } from "./tasks.ts";
 
@@ -38,7 +37,7 @@ export function mark<Thrown>(error: Thrown, kind: ErrorKind, frame?: Frame): Thr
 
 /** Restores the class of a `FinalError` that another worker has thrown. */
 export function restoreClass(error: unknown): void {
-  if (resendsRequests && error instanceof Error && error.name === "FinalError") Reflect.setPrototypeOf(error, FinalError.prototype);
+  if (error instanceof Error && error.name === "FinalError") Reflect.setPrototypeOf(error, FinalError.prototype);
 }
 
 /** Gives an error without frames of this worker, such as that of a reply, the calls that await the current one. */
@@ -104,7 +103,7 @@ function isCausedBy(error: unknown, matches: (cause: Marked) => boolean): boolea
 
 /** Returns whether an error is or wraps the bug of a called method, and counts as one of the caller. It does so only in the turn of its reply. */
 export function isCalledBug(error: unknown): boolean {
-  return resendsRequests && isCausedBy(error, cause => scheduler("calledBug", cause) !== undefined);
+  return isCausedBy(error, cause => scheduler("calledBug", cause) !== undefined);
 }
 
 /** Lets `suspendForEarlierBug` recognize the error of a reply in later turns. */
@@ -114,7 +113,7 @@ export function rememberCalledBug(error: unknown): void {
 
 /** Suspends the run for the bug of a called method that a `catch` block throws again after a wait. */
 export function suspendForEarlierBug(error: unknown): boolean {
-  if (!resendsRequests || !isCausedBy(error, cause => cause[CALLED_BUG] === true)) return false;
+  if (!isCausedBy(error, cause => cause[CALLED_BUG] === true)) return false;
   advise(error, "the run has continued past this call, so a resume cannot repeat it: deploy code that handles the error, or cancel the run to undo it");
   return suspendTurn(error);
 }

@@ -1,8 +1,5 @@
-// The module `troupe` of edition 3. `docs/start/model.md` states its rules, and `vm/compiler/types` has its types.
+// The module `troupe`. `docs/start/model.md` states its rules, and `vm/compiler/types` has its types.
 
-import { canRecall, resendsRequests } from "troupe:retries";
-import "./legacy/index.ts";
-import { misuse } from "./errors.ts";
 import { scheduler } from "./tasks.ts";
 
 export { call, cancel, emit, remote, resultOf, send, service, spawn, start } from "./calls.ts";
@@ -20,7 +17,7 @@ const api = runtime.api as unknown as Record<string, unknown>;
 export const race = api.race;
 export const sleep = api.sleep;
 export const state = api.state;
-export const until = resendsRequests ? untilOrElse : api.until;
+export const until = untilOrElse;
 
 /** Calls an `otherwise` that is a function, as a step does. As a value, it would be truthy, and so look like success. */
 function untilOrElse(test: unknown, options?: { otherwise?: unknown }): Promise<unknown> {
@@ -30,7 +27,6 @@ function untilOrElse(test: unknown, options?: { otherwise?: unknown }): Promise<
 }
 
 export function deleteSelf(): void {
-  if (!canRecall) misuse("E0206", "`deleteSelf` needs semantics version 7; finish the upgrade, and deploy again");
   scheduler("deleteSelf");
 }
 

@@ -1,20 +1,14 @@
 // Live values: reactive functions, their sources, and the user who has called a method.
 
-import { canRecall } from "troupe:retries";
 import { misuse } from "./errors.ts";
 import { readKey, readOptions, requireFunction } from "./options.ts";
 import { scheduler } from "./tasks.ts";
 
 const api = runtime.api as unknown as Record<string, (...all: unknown[]) => Promise<unknown>>;
 
-function requireVersion(name: string): void {
-  if (!canRecall) misuse("E0206", `\`${name}\` needs semantics version 7; finish the upgrade, and deploy again`);
-}
-
 export const clock = api.clock;
 
 export function reactive(compute: unknown, ...rest: unknown[]): unknown {
-  requireVersion("reactive");
   requireFunction(compute, "reactive", "reactive((get, key) => …)");
   return api.reactive(compute, ...rest);
 }
@@ -35,7 +29,6 @@ export function queryOf(worker: unknown, key: unknown, name: unknown, ...args: u
 }
 
 export async function waitForValue(source: unknown, test: unknown = () => true, options?: object): Promise<unknown> {
-  requireVersion("waitForValue");
   const given = readOptions("waitForValue", options, ["timeout", "otherwise"]);
   const value = await api.waitForValue(source, test, given);
   const { otherwise } = given;
@@ -43,7 +36,6 @@ export async function waitForValue(source: unknown, test: unknown = () => true, 
 }
 
 export function currentUser(): unknown {
-  requireVersion("currentUser");
   const user = scheduler("user");
   return user === undefined ? undefined : JSON.parse(user);
 }

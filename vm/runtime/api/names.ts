@@ -1,6 +1,5 @@
 // Gives each execution of a step its id, and stops a second use of a name that may repeat a write.
 
-import { resendsRequests } from "troupe:retries";
 import { coded, mark, suspendTurn } from "./errors.ts";
 import { labelOf } from "./operator.ts";
 import type { Names, Step } from "./records.ts";
@@ -22,14 +21,14 @@ function placeOf({ caller, name }: Step): string {
 /** Reading again harms nobody, and an earlier try of the enclosing step has already checked a step that it knows. */
 function mayBegin(step: Step, count: number): boolean {
   const outer = step.caller.step;
-  return holderOf(step).readOnly?.get(placeOf(step)) === count || (outer?.log ?? outer?.journal)?.steps?.has(step.id) === true;
+  return holderOf(step).readOnly?.get(placeOf(step)) === count || outer?.journal?.steps?.has(step.id) === true;
 }
 
 function rejectSecondUse(step: Step): never {
   const problem = "has run before; if it should run again, give it a `key` or `repeat: true`";
   const error = mark(coded(new TypeError(`${labelOf(step)} ${problem}`), "E0363"), "bug");
   // A `catch` or `Promise.allSettled` would otherwise skip the step silently. If nothing catches the error, the report is rolled back.
-  if (!resendsRequests || !suspendTurn(error)) scheduler("report", "ambiguous", labelOf(step), `it was skipped, because it ${problem}`);
+  if (!suspendTurn(error)) scheduler("report", "ambiguous", labelOf(step), `it was skipped, because it ${problem}`);
   throw error;
 }
 
@@ -44,10 +43,6 @@ export function identify(step: Step): void {
   const count = countUse(names, name);
   step.id = `${names.id}\0${name}\0${count}`;
   if (options.repeat) return;
-  if (!resendsRequests) {
-    if (count > 0 || isUsedOutside(names, name)) rejectSecondUse(step);
-    return;
-  }
   // Steps that begin together are no retry loop.
   const together = isInThisTurn(names.togetherAt) ? names.together! : "\0";
   if (count > 0 && together.includes(`\0${name}\0`)) return;
@@ -57,7 +52,6 @@ export function identify(step: Step): void {
 }
 
 export function endUse(step: Step, mayHaveWritten: boolean): void {
-  if (!resendsRequests) return;
   step.caller.names.togetherAt = undefined;
   if (mayHaveWritten || step.name === "" || step.isUndo || step.options.key !== undefined || step.options.repeat) return;
   const counts = (holderOf(step).readOnly ??= new Map());

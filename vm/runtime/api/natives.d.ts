@@ -1,4 +1,4 @@
-// The operations of the scheduler on which edition 3 is built. `vm/src/tasks/turn/operations.rs` implements them.
+// The operations of the scheduler on which the module `troupe` is built. `vm/src/tasks/turn/operations.rs` implements them.
 
 interface Scheduler {
   /** Attaches a task to the current handler or run. Returns its cause: 32 digits, and then the number of its undos. */
@@ -86,8 +86,6 @@ interface Scheduler {
 
   /** Returns whether a package has made the text from random digits in this turn. */
   (operation: "isFromPackage", text: string): boolean;
-  /** Returns whether this turn has produced the text, because neither the stored heap nor the source contains it. */
-  (operation: "isNew", text: string): boolean;
 }
 
 interface Natives {
@@ -110,12 +108,4 @@ interface Runtime {
   timedOut: unknown;
   /** Compiled code calls this one. */
   beforeCleanup: unknown;
-}
-
-/** A file that the compiler generates. */
-declare module "troupe:retries" {
-  /** Whether the manifest has `"retries": "requests"`. */
-  export const resendsRequests: boolean;
-  /** Whether the scheduler has the operations of semantics version 7, such as `recall`. */
-  export const canRecall: boolean;
 }

@@ -1,7 +1,6 @@
 // Reports a loop that calls a worker again after a timer has won the race against its first call. Outside steps, each call is a
 // new one, so the worker performs both.
 
-import { resendsRequests } from "troupe:retries";
 import { textOf } from "./contents.ts";
 import type { Frame } from "./records.ts";
 import { scheduler } from "./tasks.ts";
@@ -21,7 +20,6 @@ function hasLostRace({ isUnseen, result }: WorkerCall): boolean {
 
 /** Returns `result`. */
 export function watchRaces(frame: Frame, kind: string, message: unknown, result: Promise<unknown>): Promise<unknown> {
-  if (!resendsRequests) return result;
   const earlier = frame.workerCall;
   if (earlier?.kind === kind && hasLostRace(earlier) && textOf(earlier.message) === textOf(message)) {
     scheduler("report", "ambiguous", "a call outside steps", `${kind} was called again after a timeout, and runs twice; await the first call instead`);

@@ -1,6 +1,5 @@
 // The records of runs, steps and requests. They are plain objects in the instance's heap, and so are durable.
 
-import type { Log } from "./legacy/records.ts";
 import type { Changes, Surroundings } from "./progress/changes.ts";
 import type { MethodProgress } from "./progress/record.ts";
 import type { Retry } from "./progress/retries.ts";
@@ -14,15 +13,13 @@ export interface Frame {
   generation: number;
   /** Whether it has sent a write, or a request that an operator must make possible. */
   hasRequests: boolean;
-  /** With `"retries": "requests"`, the number of writes that it has sent. */
+  /** The number of writes that it has sent. */
   writes?: number;
   /** How many of those were attempts of requests outside steps that were refused. */
   refusedWrites?: number;
   /** Whether a request has failed for a reason that an operator must remove, such as a wrong secret. */
   isRejected?: boolean;
-  /** The writes outside steps that the script has aborted. An equal write continues one of them. */
-  aborted?: Step[];
-  /** With `"retries": "requests"`, the writes outside steps whose answers the script has not got. */
+  /** The writes outside steps whose answers the script has not got. */
   unanswered?: Request[];
   /** The keys that packages have generated for the latest of those writes that were cancelled. */
   cancelledKeys?: Set<string>;
@@ -126,7 +123,7 @@ export interface Step {
   doubtSince?: number;
   /** Whether an undo is running that makes it forget its result. */
   isUndoing?: boolean;
-  /** Whether a keyed step has stopped storing its log at each write. */
+  /** Whether a keyed step has stopped storing its journal at each write. */
   hasLongLog?: boolean;
   hasBackedOff?: boolean;
   /** In a method without a caller: what it may change, as it was at its start, and whether it has fetched an access token. */
@@ -141,8 +138,7 @@ export interface Step {
   shield?: Scope;
   /** As in `Names`, for its inner steps in all tries. */
   readOnly?: Map<string, number>;
-  /** What its tries have done. A step finishes under the rules whose record it has. */
-  log?: Log;
+  /** What its tries have done. */
   journal?: Journal;
   /** The journal that an earlier execution has left, until this one begins. */
   storedJournal?: StoredJournal;
@@ -174,7 +170,7 @@ export interface Outgoing {
   /** The name of its idempotency header, and the value if a package has generated that. */
   keyHeader?: string;
   libraryKey?: string;
-  /** Set once it has been compared under `"retries": "requests"`. */
+  /** Set once it has been compared. */
   identity?: Identity;
   send(message: unknown, options: object): Promise<unknown>;
 }

@@ -1,7 +1,5 @@
 // The option `revert`, which converts the fields of a class back in a rollback.
 
-import { canRecall } from "troupe:retries";
-import { misuse } from "./errors.ts";
 import { requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
 
@@ -50,7 +48,6 @@ function convertOnce(conversion: Conversion, fields: Fields, { changed, consumed
 }
 
 export function readRevert(options: Options): Revert {
-  if (!canRecall) misuse("E0207", "the option `revert` needs semantics version 7; finish the upgrade, and deploy again");
   const conversions = (options.revert ?? {}) as Record<number, Conversion>;
   const version = Number(options.version ?? 1);
   let oldest = version;

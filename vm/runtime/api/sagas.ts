@@ -1,12 +1,11 @@
 // Sagas, and the undos of steps. The scheduler holds the undos, so that it can report those that never run.
 
-import { canRecall } from "troupe:retries";
 import { isBug, isCancellation, kindOf, messageOf, suspendForEarlierBug, suspendTurn } from "./errors.ts";
 import { suspend } from "./operator.ts";
 import { requireFunction } from "./options.ts";
 import type { Saga, Step, Task } from "./records.ts";
 import { releaseClaims, saveWithOuter } from "./results.ts";
-import { execute, mayHaveActed, rulesOf } from "./rules.ts";
+import { execute, hasFailedRequest, mayHaveActed } from "./retries/index.ts";
 import { currentTask, scheduler } from "./tasks.ts";
 
 /** Lets the code after a bug never run, because the turn is undone. */
@@ -107,9 +106,9 @@ export async function saga<Result>(body: () => Result | Promise<Result>): Promis
     }
     return result;
   } catch (error) {
-    const isFailedRequest = kindOf(error) === undefined && rulesOf(caller.step).hasFailedRequest(caller);
+    const isFailedRequest = kindOf(error) === undefined && hasFailedRequest(caller);
     if (own.hasUndos && !isFailedRequest && isBug(error, caller.frame) && suspendTurn(error)) return never();
-    if (own.hasUndos && canRecall && scheduler("suspendIfUncaught", error)) return never();
+    if (own.hasUndos && scheduler("suspendIfUncaught", error)) return never();
     if (own.hasUndos && suspendForEarlierBug(error)) return never();
     await runtime.runIn(runtime.beginUndos(own.scope), () => runUndos(own.scope));
     throw error;

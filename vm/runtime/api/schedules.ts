@@ -6,7 +6,6 @@
 // A method that throws in its first turn leaves no trace in the heap. A schedule with a backlog therefore sends a *probe*: a
 // message that calls nothing, and whose arrival proves that the due time before it has left the mailbox.
 
-import { canRecall, resendsRequests } from "troupe:retries";
 import { misuse } from "./errors.ts";
 import { readOptions, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
@@ -107,7 +106,7 @@ function find(name: string): Schedule | undefined {
 
 /** Returns the present and the former names of a method, and none for any other name. */
 function namesOf(method: string): string[] {
-  if (!canRecall || !scheduler("isHandler", method)) return [];
+  if (!scheduler("isHandler", method)) return [];
   return [method, ...scheduler("formerMethods", method).split(" ").filter(Boolean)];
 }
 
@@ -199,7 +198,7 @@ function passDueTimes(own: Schedule, first: Date): Date {
 
 /** `null` keeps the shard from taking that of the schedule, which may have been set again since. */
 function signatureOf({ args, signature = null }: Recurrence): Pick<Recurrence, "signature"> | undefined {
-  return canRecall && args.length > 0 ? { signature } : undefined;
+  return args.length > 0 ? { signature } : undefined;
 }
 
 function addToBacklog(own: Schedule, first: Date, last: Date): void {
@@ -271,7 +270,7 @@ function sendNext(name: string, own: Schedule): boolean {
 
 /** By default, a daily invoice follows the hourly times before it. A concurrent method waits for no other. */
 function isOrdered({ overlap, missed = "all", method }: Schedule): boolean {
-  return overlap !== "skip" && missed === "all" && !(canRecall && scheduler("isConcurrent", method));
+  return overlap !== "skip" && missed === "all" && !scheduler("isConcurrent", method);
 }
 
 /** Sends the oldest times of the ordered schedules, up to one that must wait for its probe. */
@@ -378,7 +377,7 @@ export function watchCall(tick: Tick, result: unknown): void {
 
 /** A method without a parameter for the due time would take that for its first argument. */
 function requireDueParameter(method: string, args: unknown[]): void {
-  const count = resendsRequests && args.length > 0 ? scheduler("parameterCount", method) : undefined;
+  const count = args.length > 0 ? scheduler("parameterCount", method) : undefined;
   if (!count || count > args.length || DUE_PARAMETER.test(scheduler("signature", method)!)) return;
   misuse("E0207", `a schedule passes the due time before its \`args\`, so \`${method}\` needs a first parameter for it, as in \`${method}(due, …)\``);
 }
@@ -402,7 +401,7 @@ function read(name: string, options: Options): Omit<Schedule, "id"> {
   requireOption(missed === undefined || missed === "all" || missed === "one" || missed === "skip", "missed", '"all", "one" or "skip"');
   const hidden = { value: undefined, writable: true, configurable: true };
   const own = Object.defineProperties({ method, args: copy![0] }, { id: hidden, timer: hidden }) as Schedule;
-  if (canRecall && own.args.length > 0) own.signature = scheduler("signature", method);
+  if (own.args.length > 0) own.signature = scheduler("signature", method);
   if (cron !== undefined) Object.assign(own, { cron, timeZone });
   if (every !== undefined) own.every = scheduler("duration", "every", every);
   requireOption(!(own.every! < INTERVAL_MIN), "every", "at least a second");

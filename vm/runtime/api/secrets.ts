@@ -1,6 +1,5 @@
 // Compares a text with a secret, whose value only the node has, and keeps a caller's text from standing for one.
 
-import { canRecall } from "troupe:retries";
 import { textOf } from "./contents.ts";
 import { FinalError, misuse } from "./errors.ts";
 import type { Message } from "./records.ts";
@@ -52,14 +51,14 @@ function mayHaveOther({ url, body, base64, standard }: Message): boolean {
 
 /**
  * Returns a request in which only the program's own placeholders stand for secrets. The node also accepts guessable ones,
- * which earlier programs have, so a worker that forwards a tenant's key could otherwise be made to send the operator's.
+ * which stored programs have, so a worker that forwards a tenant's key could otherwise be made to send the operator's.
  */
 export function withOwnSecrets(message: Message): Message {
   const isFromRuntime = message === runtime.secretRequest;
   // An assignment would copy `runtime` into the state of every instance that sends a request.
   if (isFromRuntime) runtime.secretRequest = undefined;
   checkHeaders(message?.headers);
-  if (!canRecall || isFromRuntime || typeof message !== "object" || message === null) return message;
+  if (isFromRuntime || typeof message !== "object" || message === null) return message;
   if (String(message.url).startsWith("secret:")) throw new FinalError("a URL must begin with `http:` or `https:`");
   // Such text may come from a customer or a model, so it is sent as it is instead of failing the request.
   return mayHaveOther(message) ? { ...message, placeholders: ownPlaceholders() } : message;

@@ -10,7 +10,7 @@ import { askAboutDoubled, reach } from "./progress/retries.ts";
 import { beginStep, restoreStep } from "./progress/steps.ts";
 import type { Names, Step, Task } from "./records.ts";
 import { claim, exclusively, load } from "./results.ts";
-import { execute, rulesOf } from "./rules.ts";
+import { execute, innerStep } from "./retries/index.ts";
 import { addUndo } from "./sagas.ts";
 import { countUse, currentTask, earnTurn, scheduler } from "./tasks.ts";
 
@@ -18,8 +18,8 @@ const NAME_LENGTH_MAX = 200;
 
 /** Returns the record that an earlier try of the enclosing step has left, or a new one. */
 function recordOf(caller: Task, fresh: Step): Step {
-  if (!caller.step?.log && !caller.step?.journal) return fresh;
-  const known = rulesOf(caller.step).innerStep(caller, fresh);
+  if (!caller.step?.journal) return fresh;
+  const known = innerStep(caller, fresh);
   return Object.assign(known, { body: fresh.body, options: fresh.options, caller });
 }
 
@@ -107,7 +107,7 @@ export function step(name: string, body: () => unknown, given?: object): Promise
   return (own.promise = progress?.retry && own === fresh ? performAgain(own) : perform(own));
 }
 
-/** Like that of earlier editions, but each item has its own step names, and so keys that do not depend on timing. */
+/** Gives each item its own step names, and so keys that do not depend on timing. */
 export function forEach(items: Iterable<unknown>, body: (item: unknown, index: number) => unknown, given?: object): Promise<unknown[]> {
   requireFunction(body, "forEach", "forEach(items, async item => …)");
   const { concurrency = 1 } = readOptions("forEach", given, ["concurrency"]);

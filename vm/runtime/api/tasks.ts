@@ -1,6 +1,5 @@
 // Finds the task of the running code, and counts the executions of its steps and requests.
 
-import { canRecall } from "troupe:retries";
 import type { Names, Step, Task } from "./records.ts";
 
 export const scheduler = native("scheduler");
@@ -93,10 +92,10 @@ export function quiescence(): Promise<unknown> {
 
 /** Announces work that would have had a turn of its own if it had arrived alone. Returns whether it needs a new job. */
 export function earnTurn(): boolean {
-  return canRecall && scheduler("earnTurn");
+  return scheduler("earnTurn");
 }
 
 /** Returns whether a reading of the clock was taken in this turn. The clock advances between the parts of a divided one. */
 export function isInThisTurn(time: number | undefined): boolean {
-  return time !== undefined && (time === Date.now() || (canRecall && time >= scheduler("turnBegan")));
+  return time !== undefined && (time === Date.now() || time >= scheduler("turnBegan"));
 }

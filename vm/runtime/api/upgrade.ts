@@ -1,4 +1,4 @@
-// `upgrade`. Programs of editions 1 and 2 can import it too, so it depends on no other file of the API.
+// `upgrade`, the point at which a run moves to the deployed program.
 
 const scheduler = native("scheduler");
 

@@ -1,6 +1,5 @@
 // `workflow` and `actor`, and the functions through which the scheduler enters their code.
 
-import { canRecall } from "troupe:retries";
 import { isBug, isCalledBug, misuse, suspendTurn } from "./errors.ts";
 import { takeFormerMethods } from "./formerly.ts";
 import { readOptions, requireFunction, requireOption } from "./options.ts";
@@ -125,7 +124,6 @@ export function allMethodsFinished(): boolean {
 }
 
 export function keepChanges(): void {
-  if (!canRecall) misuse("E0206", "`keepChanges` needs semantics version 7; finish the upgrade, and deploy again");
   scheduler("keepChanges");
 }
 

@@ -1,9 +1,6 @@
 // `CryptoKey`.
 // @globals CryptoKey
-// @replaces crypto.ts
 
-// That file must see the released `CryptoKey` before this one replaces it.
-import "./random.ts";
 import { INTERNAL, defineInterfaces, isObject } from "../web/idl.ts";
 
 export interface KeyAlgorithm {

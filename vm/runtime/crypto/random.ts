@@ -1,6 +1,5 @@
 // The global `crypto`, with its random values. `subtle.ts` adds the rest if the program uses it.
 // @globals crypto Crypto
-// @replaces crypto.ts
 
 import { DOMException, QuotaExceededError } from "../web/exceptions.ts";
 import { INTERNAL, defineInterfaces } from "../web/idl.ts";
@@ -9,16 +8,6 @@ import type { SubtleCrypto } from "./subtle.ts";
 const RANDOM_BYTES_MAX = 65536;
 
 const isDeploying = native("isDeploying");
-
-interface ReleasedGlobals {
-  crypto?: { subtle: Pick<SubtleCrypto, "sign" | "verify"> };
-  CryptoKey?: new () => object;
-}
-
-const globals = globalThis as ReleasedGlobals;
-
-/** The API of the released file, in edition 1. A migrated instance can still hold its keys. */
-export const released = { subtle: globals.crypto?.subtle, CryptoKey: globals.CryptoKey };
 
 export const optional: { subtle?: SubtleCrypto } = {};
 

@@ -1,6 +1,5 @@
 // Recognises the placeholders of secrets. A result computed from one would be wrong without any sign of it.
 
-import { edition } from "troupe:settings";
 import { toBase64Url } from "./bytes.ts";
 
 const PLACEHOLDER = /troupe_secret_(\d+)_(\d+)_([\w-]+)/;
@@ -26,10 +25,10 @@ export function secretNameOf(data: BufferSource): string | undefined {
   return match.input.endsWith(match[0]) ? match[3] : undefined;
 }
 
-/** Like `secretNameOf`, but in edition 3 only for the program's own placeholders, because a caller may have chosen the key. */
+/** Like `secretNameOf`, but only for the program's own placeholders, because a caller may have chosen the key. */
 export function signingSecretOf(key: BufferSource): string | undefined {
   const name = secretNameOf(key);
-  return name === undefined || (edition >= 3 && !runtime.isOwnPlaceholder!(runtime.decodeLatin1(key))) ? undefined : name;
+  return name === undefined || !runtime.isOwnPlaceholder!(runtime.decodeLatin1(key)) ? undefined : name;
 }
 
 /** Throws if the data is a placeholder. */
@@ -51,17 +50,11 @@ function containedSecret(data: BufferSource): string | undefined {
   return undefined;
 }
 
-/** Throws if data that is to be hashed is a placeholder or, from edition 3 on, contains one. Earlier editions warn. */
+/** Throws if data that is to be hashed is or contains a placeholder. */
 export function checkData(data: BufferSource, use: string): void {
-  // A search of longer data could take a released program beyond the limits of a turn.
-  if (edition < 3 && !findInShort(data)) return;
   refuseSecret(data, use);
   const name = containedSecret(data);
-  if (name === undefined) return;
-  const error = secretError(name, use);
-  if (edition >= 3) throw error;
-  // A released program may use such a digest only as the key of a cache, which works.
-  console.warn(`W0052: ${error.message}`);
+  if (name !== undefined) throw secretError(name, use);
 }
 
 /** Throws if a key contains a placeholder, or was decoded from one as if it were base64. */
@@ -79,7 +72,7 @@ export function checkMacKey(key: ArrayBuffer): ArrayBuffer {
 /** Asks the node for the HMAC under a secret's real value. */
 export async function signWithSecret(name: string, hash: string, data: BufferSource): Promise<ArrayBuffer> {
   const request = { url: `secret:${name}/${hash}/${toBase64Url(data)}`, method: "GET", ok: true };
-  if (edition >= 3) runtime.secretRequest = request;
+  runtime.secretRequest = request;
   const { body } = (await runtime.api.call(runtime.api.worker("Http"), request)) as { body: string };
   if (!/^[\da-f]{40,}$/.test(body)) {
     throw new TypeError(`the reply for the secret ${name} is not a signature; a mock of Http must return it in hex`);

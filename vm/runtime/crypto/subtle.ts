@@ -1,23 +1,18 @@
 // `SubtleCrypto`. Each method does its work before it returns, so later changes to the arguments have no effect.
 // @globals SubtleCrypto
 // @triggers subtle
-// @replaces crypto.ts
 
 import { INTERNAL, defineInterfaces, isObject } from "../web/idl.ts";
 import { digest } from "./hashes.ts";
 import { CryptoKey, type KeyState, stateOf } from "./key.ts";
 import type { Jwk } from "./material.ts";
 import { SCHEMES, type Selection, copy, select, toFormat, toHash, toKeyData, toPermissions } from "./parameters.ts";
-import { optional, released } from "./random.ts";
+import { optional } from "./random.ts";
 import type { KeyData, KeyPair, Parameters, Permissions } from "./scheme.ts";
 import { fail, failingAs, requireUsage } from "./scheme.ts";
 import { secretError } from "./secrets.ts";
 
 type GeneratedKey = CryptoKey | KeyPair<CryptoKey>;
-
-function isReleased(key: unknown): boolean {
-  return released.CryptoKey !== undefined && key instanceof released.CryptoKey;
-}
 
 /** Performs an operation if the key permits it. */
 function withKey<Result>(key: unknown, { name }: Parameters, usage: string, run: (key: KeyState) => Result): Result {
@@ -78,13 +73,11 @@ export class SubtleCrypto {
   }
 
   async sign(algorithm: unknown, key: unknown, data: unknown): Promise<ArrayBuffer> {
-    if (isReleased(key)) return released.subtle!.sign(algorithm, key, data);
     const [{ parameters, run }, bytes] = [select(algorithm, "sign"), copy(data)];
     return withKey(key, parameters, "sign", state => run(parameters, state, bytes));
   }
 
   async verify(algorithm: unknown, key: unknown, signature: unknown, data: unknown): Promise<boolean> {
-    if (isReleased(key)) return released.subtle!.verify(algorithm, key, signature, data);
     const [{ parameters, run }, given, bytes] = [select(algorithm, "verify"), copy(signature), copy(data)];
     return withKey(key, parameters, "verify", state => run(parameters, state, given, bytes));
   }

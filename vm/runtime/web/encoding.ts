@@ -1,10 +1,5 @@
 // Conversions between text and bytes: the encodings of the Encoding standard, and Base64.
 // @globals TextDecoder TextEncoder atob btoa
-// @replaces encoding.ts
-//
-// The released decoder of edition 1 reads only UTF-8.
-// @triggers TextDecoder+ascii TextDecoder+iso-8859-1 TextDecoder+latin1 TextDecoder+windows-1252
-// @triggers TextDecoder+utf-16 TextDecoder+utf-16be TextDecoder+utf-16le
 
 import { DOMException } from "./exceptions.ts";
 import { defineInterfaces, isBufferSource, requireArguments, toOptions } from "./idl.ts";

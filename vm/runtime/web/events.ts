@@ -1,6 +1,5 @@
 // Events and abort signals.
 // @globals AbortController AbortSignal CustomEvent Event EventTarget reportError
-// @replaces events.ts
 
 import { AbortController, AbortSignal } from "./abort.ts";
 import { Event, EventTarget, reportError } from "./event-target.ts";

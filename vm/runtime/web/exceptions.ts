@@ -1,6 +1,5 @@
 // `DOMException` and `QuotaExceededError`.
 // @globals DOMException QuotaExceededError
-// @replaces exceptions.ts
 
 import { defineConstants, defineInterfaces, toOptions } from "./idl.ts";
 

@@ -1,12 +1,5 @@
 // `fetch`, which calls the `Http` service, and its classes.
 // @globals fetch Headers Request Response
-// @replaces fetch.ts
-//
-// Edition 1 needs this file for `fetch` itself, and for the bodies that the released classes lack.
-// @triggers fetch Request+Blob Request+File Request+FormData Request+ReadableStream Request+TransformStream
-// @triggers Response+Blob Response+File Response+FormData Response+ReadableStream Response+TransformStream
-// @triggers Request+.blob Request+.formData Request+.getReader Request+.pipeThrough Request+.pipeTo
-// @triggers Response+.blob Response+.formData Response+.getReader Response+.pipeThrough Response+.pipeTo
 
 import type { Body } from "./fetch/body.ts";
 import { send } from "./fetch/exchange.ts";

@@ -1,6 +1,5 @@
 // `URL` and `URLSearchParams`.
 // @globals URL URLSearchParams
-// @replaces url.ts
 
 import { defineInterfaces, definePairIteration, isObject, readPairs, requireArguments, toText } from "./idl.ts";
 import type { PairIterable } from "./idl.ts";

@@ -1,9 +1,8 @@
 // Records what a method without a caller has done. If it fails, the scheduler puts the record into its dead letter, so that a retry
 // repeats no effect. `docs/decisions/0131-failed-methods.md` explains the design.
 
-import { canRecall } from "troupe:retries";
 import type { Frame, Task } from "../records.ts";
-import type { Progress } from "../rules.ts";
+import type { Progress } from "../retries/storage.ts";
 import { countUse, scheduler } from "../tasks.ts";
 import type { Changes } from "./changes.ts";
 import type { Draw } from "./draws.ts";
@@ -81,7 +80,7 @@ export interface MethodProgress {
 /** Returns `null` for work that cannot become a dead letter. */
 export function progressOf(frame: Frame): MethodProgress | null {
   if (frame.progress !== undefined) return frame.progress;
-  const earlier = canRecall ? (scheduler("earlierProgress") as MethodRecord | null | undefined) : undefined;
+  const earlier = scheduler("earlierProgress") as MethodRecord | null | undefined;
   if (earlier === undefined) return (frame.progress = null);
   if (earlier) return (frame.progress = { record: earlier });
   return (frame.progress = { record: { entries: new Map(), positions: 0, bytes: 0 }, initialFields: scheduler("initialFields") });

@@ -5,7 +5,8 @@ import { endUse } from "../names.ts";
 import { labelOf, resumes } from "../operator.ts";
 import { KEY_LIFETIME, option } from "../options.ts";
 import type { Step } from "../records.ts";
-import { mayHaveActed, rulesOf } from "../rules.ts";
+import { mayHaveActed } from "../retries/journal.ts";
+import { progressOf } from "../retries/storage.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
 import { changesSince, endRepetition, restoreChanges, surroundingsOf } from "./changes.ts";
 import type { Changes } from "./changes.ts";
@@ -33,7 +34,7 @@ export function beginStep(progress: MethodProgress, step: Step): void {
  */
 function keepOutcome(progress: MethodProgress, entry: Entry, step: Step, changes: Changes | undefined): void {
   // Inner steps must be called again, so that a saga gets their undos.
-  const hasInnerUndos = step.caller.saga !== undefined && (step.log ?? step.journal)!.steps !== undefined;
+  const hasInnerUndos = step.caller.saga !== undefined && step.journal!.steps !== undefined;
   const canSkip = entry.state === "completed" && !isInLoop(step) && !hasInnerUndos;
   const keepResult = (): boolean => canSkip && keepData(progress, entry, { result: [step.value], changes });
   if (changes && (entry.hasEffect || !step.hasToken) && keepResult()) {
@@ -43,7 +44,7 @@ function keepOutcome(progress: MethodProgress, entry: Entry, step: Step, changes
   // A function that runs again assigns its variables itself.
   const ofFields = changes && { fields: changes.fields, variables: [] };
   if (entry.hasEffect) {
-    if (!keepData(progress, entry, { ...rulesOf(step).progressOf(step, true), changes: ofFields })) keepResult();
+    if (!keepData(progress, entry, { ...progressOf(step, true), changes: ofFields })) keepResult();
   } else if (step.value === undefined || step.hasToken || !keepResult()) {
     if (ofFields) keepData(progress, entry, { changes: ofFields });
   }
@@ -53,7 +54,7 @@ function keepOutcome(progress: MethodProgress, entry: Entry, step: Step, changes
 function takeChanges(progress: MethodProgress, step: Step): Changes | undefined {
   const { repetition, before } = step;
   step.repetition = step.before = undefined;
-  const hasInnerSteps = (step.log ?? step.journal)?.steps !== undefined;
+  const hasInnerSteps = step.journal?.steps !== undefined;
   if (!repetition) return before && step.state === "completed" ? changesSince(before, step.source ?? step.body, hasInnerSteps) : undefined;
   // If an operator has let it make other writes, its changes are new too.
   if (repetition.resumes === resumes) endRepetition(progress, repetition.changes);
@@ -64,18 +65,18 @@ function takeChanges(progress: MethodProgress, step: Step): Changes | undefined 
 /** Records that a step has ended or was undone. A keyed step has a record of its own, and counts only as a write. */
 export function recordStep(progress: MethodProgress, step: Step): void {
   const entry = progress.record.entries.get(step.id);
-  const log = step.log ?? step.journal;
+  const { journal } = step;
   // An undo that has begun or failed changes nothing.
-  if (!entry || step.state === "running" || (step.state === "completed" && !log)) return;
+  if (!entry || step.state === "running" || (step.state === "completed" && !journal)) return;
   entry.generation = step.generation;
   if (step.state === "new") return endEntry(progress, entry, "undone", false);
   const isCompleted = step.state === "completed" && !step.hasNoEffect;
-  const isLogin = step.hasToken === true && log?.requests.length === 1;
+  const isLogin = step.hasToken === true && journal?.requests.length === 1;
   endEntry(progress, entry, isCompleted ? "completed" : "failed", !isLogin && mayHaveActed(step));
   if (step.hasToken) entry.hasToken = true;
   const changes = takeChanges(progress, step);
   if (step.state === "refused") noteError(step.value, step.id);
-  if (log && step.options.key === undefined) keepOutcome(progress, entry, step, changes);
+  if (journal && step.options.key === undefined) keepOutcome(progress, entry, step, changes);
 }
 
 /** Without its requests, a step that may have acted can run again only while its receivers recognise the repetition. */
@@ -90,13 +91,13 @@ function complete(step: Step, [value]: [unknown]): void {
 }
 
 function restoreEntry(progress: MethodProgress, step: Step, entry: Entry): void {
-  const { result, changes, ...log } = copyOf(entry.data ?? {});
+  const { result, changes, ...earlier } = copyOf(entry.data ?? {});
   if (result) {
     if (!entry.hasEffect && !entry.hasChangedFields && !precedesWrite(progress.retry!, entry)) return;
     if (changes) restoreChanges(progress, step.source ?? step.body, changes);
     return complete(step, result);
   }
-  Object.assign(step, log);
+  Object.assign(step, earlier);
   // The method fetches its tokens again, so the credentials of its requests change.
   const journal = progress.record.hasTokens ? step.storedJournal : undefined;
   for (const { identity } of journal?.requests ?? []) (journal!.rejected ??= new Map()).set(identity!.credentials, "");

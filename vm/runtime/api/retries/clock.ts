@@ -3,7 +3,7 @@
 import { existingTask, outlivedTry } from "../tasks.ts";
 import type { Listener, Try } from "./records.ts";
 
-/** Returns the try in which the running code is, unless its step follows other rules. */
+/** Returns the try in which the running code is. One that a stored program has begun may have no journal, and then has no clock. */
 function currentTry(): Try | undefined {
   const current = (outlivedTry() ?? existingTask()?.attempt) as Try | undefined;
   return current?.journal && current;

@@ -3,6 +3,7 @@
 // Each value belongs to the request or inner step that follows it. A value is never sent with other contents than the first
 // time: if a try makes another write from repeated values, `replan` makes the function start again with fresh ones.
 
+import { takeLoggedUuid } from "../stored.ts";
 import { countUse, isInThisTurn } from "../tasks.ts";
 import type { Drawer, Draws, Freshness, Journal, Replay, Request, Try } from "./records.ts";
 import { hasSucceeded } from "./states.ts";
@@ -50,7 +51,8 @@ function recordedValue(current: Try, replay: Replay, source: string): unknown {
 }
 
 runtime.draw = function draw(source: string, fresh: unknown, current: Try): unknown {
-  const recorded = current.replay && recordedValue(current, current.replay, source);
+  const logged = current.journal.loggedUuids && takeLoggedUuid(current, source);
+  const recorded = (current.replay && recordedValue(current, current.replay, source)) ?? logged;
   const isBytes = typeof fresh === "object";
   const drawn = (current.drawn ??= { position: 0, sources: [], values: [] });
   drawn.sources.push(source);

@@ -3,7 +3,7 @@
 import { advise, isCancellation, kindOf } from "../errors.ts";
 import { resumes } from "../operator.ts";
 import { ownKindOf } from "../options.ts";
-import type { ErrorKind } from "../records.ts";
+import type { ErrorKind, Task } from "../records.ts";
 import { GONE } from "../statuses.ts";
 import { isInThisTurn } from "../tasks.ts";
 import { attemptsOf } from "./backoff.ts";
@@ -22,6 +22,13 @@ export type Verdict = ErrorKind | "restart" | "declined" | "stuck";
 export function transientRequest({ missed, waiting }: Try): Request | undefined {
   const isTransient = (it: Request): boolean => !it.isAborted && (outcomeOf(it)?.failure ?? "transient") === "transient";
   return missed?.findLast(isTransient) ?? waiting.find(it => hasLostRace(it.listener!));
+}
+
+/** Returns whether a transient failure or a refusal explains an error in the current try. */
+export function hasFailedRequest({ attempt }: Task): boolean {
+  const current = attempt as Try | undefined;
+  if (!current) return false;
+  return (current.last && outcomeOf(current.last)?.failure === "refusal") || transientRequest(current) !== undefined;
 }
 
 /** Returns an error if the function has returned although a request has failed, as `fetch` and some SDKs let it. */

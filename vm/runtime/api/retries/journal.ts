@@ -4,7 +4,7 @@ import { isForToken } from "../contents.ts";
 import { labelOf, resumes } from "../operator.ts";
 import { inherited } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
-import { rulesOf } from "../rules.ts";
+import { convertLog, takeLoggedWrite } from "../stored.ts";
 import { countUse, scheduler } from "../tasks.ts";
 import { DRAWS_MAX, adoptDraws, drawersOf, takeDraws } from "./draws.ts";
 import { compact, identityOf, quote } from "./identity.ts";
@@ -24,10 +24,15 @@ export function newRequest(step: Step, key: string, outgoing: Outgoing): Request
   return { step, type, kind, isRead, libraryKey, outgoing, key, position: 0, state: NEW, sends: 0, failures: 0, usedIn: 0 };
 }
 
+function nextKey(journal: Journal, { isRead, kind }: Outgoing): string {
+  return isRead ? `${journal.id}\0${journal.reads++}` : `${journal.id}\0${kind}\0${countUse(journal, kind)}`;
+}
+
 export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | undefined): Request {
   const { step, journal } = current;
-  const slot = outgoing.isRead ? journal.reads++ : `${outgoing.kind}\0${countUse(journal, outgoing.kind)}`;
-  const request = newRequest(step, `${journal.id}\0${slot}`, outgoing);
+  const logged = journal.loggedWrites && takeLoggedWrite(journal, outgoing);
+  const request = newRequest(step, logged?.key ?? nextKey(journal, outgoing), outgoing);
+  if (logged) request.isReported = logged.isReported;
   request.position = ++journal.events;
   request.usedIn = current.number;
   if (draws) request.draws = draws;
@@ -39,7 +44,7 @@ export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | unde
   if (current.replay) adoptDraws(current);
   if (isForToken(outgoing)) request.isForToken = true;
   const doubtSince = step.caller.step ? inherited(step, it => it.doubtSince) : step.doubtSince;
-  if (doubtSince !== undefined && !step.options.rerun) assumeSent(request, doubtSince);
+  if (doubtSince !== undefined && (logged || !step.options.rerun)) assumeSent(request, doubtSince);
   return request;
 }
 
@@ -47,9 +52,10 @@ export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | unde
 function mayReplaceStep({ step, journal, replay, number }: Try, fresh: Step): boolean {
   if (!replay || replay.hasNewAnswer || step.options.rerun) return false;
   const others = [...journal.steps!.values()].filter(other => other !== fresh);
-  return others.every(other => other.usedIn !== number) && others.some(other => other.state === "completed" || rulesOf(other).mayHaveActed(other));
+  return others.every(other => other.usedIn !== number) && others.some(other => other.state === "completed" || mayHaveActed(other));
 }
 
+/** Returns the record of an inner step that an earlier try has left. If there is none, `fresh` becomes it. */
 export function innerStep(caller: Task, fresh: Step): Step {
   const current = caller.attempt as Try;
   const { journal } = current;
@@ -159,11 +165,14 @@ export function beginTry(step: Step, journal: Journal): Try {
   return current;
 }
 
-export function mayHaveActed({ journal, doubtSince }: Step): boolean {
+/** Returns whether a step may have had an effect that no inner step undoes. */
+export function mayHaveActed(step: Step): boolean {
+  convertLog(step);
+  const { journal, doubtSince } = step;
   if (doubtSince !== undefined) return true;
   if (!journal) return false;
   const isInEffect = (request: Request): boolean => !request.isRead && !request.isForToken && (hasSucceeded(request) || isInDoubt(request));
   const isInnerInEffect = (inner: Step): boolean =>
-    !inner.options.undo && (inner.state === "completed" ? !inner.hasNoEffect : rulesOf(inner).mayHaveActed(inner));
+    !inner.options.undo && (inner.state === "completed" ? !inner.hasNoEffect : mayHaveActed(inner));
   return journal.requests.some(isInEffect) || [...(journal.steps?.values() ?? [])].some(isInnerInEffect);
 }

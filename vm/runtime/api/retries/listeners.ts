@@ -30,7 +30,7 @@ export function newListener(current: Try | undefined, outgoing: Outgoing): Liste
   const listener = Promise.withResolvers() as Listener;
   listener.current = current;
   listener.outgoing = outgoing;
-  // The try of a step with other rules has no journal.
+  // A try that a stored program has begun may have no journal.
   const outlived = outlivedTry() as Try | undefined;
   if (outlived?.journal) listener.outlived = outlived;
   if (outgoing.type === "http") onAbort(listener.promise, reason => abort(listener, reason));

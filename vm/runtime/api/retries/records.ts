@@ -1,6 +1,7 @@
-// The records of steps that resend their requests. They are plain objects in the instance's heap, and so are durable.
+// The records of running steps and their requests. They are plain objects in the instance's heap, and so are durable.
 
 import type { Outgoing, Step } from "../records.ts";
+import type { LoggedWrite } from "../stored.ts";
 import type { State } from "./states.ts";
 
 /** What the tries of an unfinished step have done. */
@@ -38,6 +39,10 @@ export interface Journal {
   missedReads?: Map<string, string>;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
+  /** The writes that a stored program has made in this step, and that no try has reached since. */
+  loggedWrites?: LoggedWrite[];
+  /** The UUIDs that it has generated, in order. */
+  loggedUuids?: (string | undefined)[];
 }
 
 /** One run of a step's function. `vm/src/tasks/turn/tries.rs` uses its clock, the facts about its timers, and `drawsLeft`. */
@@ -63,6 +68,8 @@ export interface Try {
   /** The values that it has drawn since its last request or inner step, and the room for more. */
   drawn?: Draws;
   drawsLeft: number;
+  /** Its position in the journal's `loggedUuids`. */
+  uuidCount?: number;
   /** The requests for which the function waits. */
   waiting: Request[];
   /** The request that has ended last, and when. */

@@ -146,7 +146,13 @@ async function match(caller: Task, listener: Listener, draws: Draws | undefined)
   await (recorded ? repeatRecorded(listener, recorded, draws) : sendNew(caller, listener, predecessors, draws));
 }
 
-/** Returns the promise of the answer. */
+/** Returns whether a package has generated this idempotency key for an earlier request. */
+export function isLibraryKey({ step, frame }: Task, key: string): boolean {
+  const requests = step ? step.journal!.requests : frame.unanswered;
+  return frame.cancelledKeys?.has(key) || requests?.findLast(it => it.libraryKey === key) !== undefined;
+}
+
+/** Makes a request inside or outside a step, and returns the promise of its answer. */
 export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   const current = caller.step && (caller.attempt as Try);
   freezeMessage(outgoing);

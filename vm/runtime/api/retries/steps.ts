@@ -5,7 +5,7 @@ import { endUse } from "../names.ts";
 import { labelOf } from "../operator.ts";
 import type { Step } from "../records.ts";
 import { save } from "../results.ts";
-import { rulesOf } from "../rules.ts";
+import { convertLog, hasLoggedEffect, reportLoggedWrites } from "../stored.ts";
 import { scheduler } from "../tasks.ts";
 import { issuerOf } from "./credentials.ts";
 import { mayHaveActed, newJournal } from "./journal.ts";
@@ -13,20 +13,23 @@ import type { Journal, Request } from "./records.ts";
 import { noteEnd, noteStart } from "./sharing.ts";
 import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
-import { runTries } from "./tries.ts";
+import { runTries, setExecute } from "./tries.ts";
 
 function abandonInner({ steps }: Journal): void {
   // The saga settles a step that has an undo.
-  steps?.forEach(inner => inner.state !== "running" && !inner.options.undo && rulesOf(inner).abandon(inner));
+  steps?.forEach(inner => inner.state !== "running" && !inner.options.undo && abandon(inner));
 }
 
 /** Withdraws the requests of a step that has given up, so that none leaves a queue later, and reports those in doubt. */
-export function abandon({ journal }: Step): void {
+function abandon(step: Step): void {
+  convertLog(step);
+  const { journal } = step;
   if (!journal) return;
   for (const request of journal.requests) {
     recall(request);
     reportDoubt(request);
   }
+  reportLoggedWrites(step, journal);
   abandonInner(journal);
 }
 
@@ -56,6 +59,7 @@ function complete(step: Step, journal: Journal, value: unknown): void {
     if (!isDone || journal.tries > 1) checkWrite(step, journal, request);
   }
   journal.missedReads?.forEach(read => scheduler("report", "ambiguous", labelOf(step), `${read} had no answer, and a later try has left it out`));
+  if (journal.loggedWrites) reportLoggedWrites(step, journal);
   if (journal.steps) abandonInner(journal);
   endUse(step, hasWrites || journal.steps !== undefined);
   step.hasNoEffect = hasWrites && !hasEffect && !mayHaveActed(step);
@@ -64,9 +68,15 @@ function complete(step: Step, journal: Journal, value: unknown): void {
   if (step.hasNoEffect) step.generation++;
 }
 
+function hasReachedWrite({ journal, state }: Step): boolean {
+  if (!journal) return state === "completed" || state === "refused";
+  return journal.requests.some(request => !request.isRead && !request.isForToken) || [...(journal.steps?.values() ?? [])].some(hasReachedWrite);
+}
+
 function refuse(step: Step, journal: Journal, error: unknown): void {
   abandon(step);
-  step.doubtSince = undefined;
+  // An operator decides about an earlier execution only at the writes of this one, so a refusal before them settles nothing.
+  if (hasReachedWrite(step) && !hasLoggedEffect(journal)) step.doubtSince = undefined;
   const refused = journal.requests.findLast(request => outcomeOf(request)?.failure === "refusal");
   const issuer = refused && issuerOf(journal, refused.outgoing);
   const withoutLogin = { ...step, journal: { ...journal, requests: journal.requests.filter(request => request !== issuer) } };
@@ -87,7 +97,9 @@ function interrupt(step: Step, error: unknown): void {
   if (!mayContinue) abandon(step);
 }
 
+/** Runs a new step, or continues an interrupted one. */
 export async function execute(step: Step): Promise<unknown> {
+  convertLog(step);
   const scope = (step.scope = scheduler("beginTask", undefined, step.isUndo ? "plain" : "step", step.name));
   const journal = (step.journal ??= step.storedJournal ? restore(step, step.storedJournal) : newJournal(step));
   journal.failures = 0;
@@ -118,3 +130,5 @@ export async function execute(step: Step): Promise<unknown> {
     if (state !== "interrupted") step.scope = step.shield = step.promise = step.doubtSince = undefined;
   }
 }
+
+setExecute(execute);

@@ -1,11 +1,13 @@
 // Converts the journal of a keyed step to the data that the shard stores, and back.
 
 import type { Step } from "../records.ts";
-import { innerData } from "../results.ts";
-import type { Progress } from "../rules.ts";
+import { convertLog } from "../stored.ts";
 import { excerptOf, identityOf } from "./identity.ts";
 import type { Journal, Request } from "./records.ts";
 import { reopen, storedState } from "./states.ts";
+
+/** The data with which a later execution continues an unfinished step. */
+export type Progress = Pick<Step, "storedJournal" | "doubtSince">;
 
 /** Its requests have no `step`, `outgoing` or `listener`. */
 export interface StoredJournal extends Journal {
@@ -24,6 +26,18 @@ function requestData(request: Request): Request {
   return data;
 }
 
+/** Returns the data of an inner step, as part of the record of a keyed step around it. */
+function innerData(step: Step): Step {
+  convertLog(step);
+  const { name, id, generation, state, value, fallback, hasNoEffect, isUndoing, doubtSince, storedJournal } = step;
+  const fresh = { name, id, generation, options: {}, state: "new", doubtSince } as Step;
+  if (storedJournal) fresh.storedJournal = storedJournal;
+  if (isUndoing) return { ...fresh, generation: generation + 1, doubtSince: Date.now() };
+  if (state === "completed") return { ...fresh, state, value, hasNoEffect };
+  return step.journal ? { ...fresh, state: "interrupted", fallback, ...progressOf(step, true) } : fresh;
+}
+
+/** `isComplete` is false if the step may send further writes without storing them. */
 export function progressOf(step: Step, isComplete: boolean): Progress {
   const journal = step.journal!;
   const steps = new Map<string, Step>();

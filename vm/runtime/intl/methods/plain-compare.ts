@@ -1,18 +1,15 @@
 // @triggers .localeCompare
-// `localeCompare` without a locale. In edition 1, it compares code units.
+// `localeCompare` without a locale.
 
-import { edition } from "troupe:settings";
 import { defineMembers, indirectLocale, thisString } from "../members.ts";
 
 const collate = native("collate");
 
-if (edition > 1) {
-  defineMembers(String.prototype, {
-    localeCompare(other: unknown, locales: unknown = undefined, options: unknown = undefined): number {
-      if (locales !== undefined || options !== undefined) {
-        throw indirectLocale("a.localeCompare(b, locale)");
-      }
-      return collate(thisString(this, "localeCompare"), `${other}`, "en", "variant", false);
-    },
-  });
-}
+defineMembers(String.prototype, {
+  localeCompare(other: unknown, locales: unknown = undefined, options: unknown = undefined): number {
+    if (locales !== undefined || options !== undefined) {
+      throw indirectLocale("a.localeCompare(b, locale)");
+    }
+    return collate(thisString(this, "localeCompare"), `${other}`, "en", "variant", false);
+  },
+});

@@ -1,8 +1,6 @@
 // @triggers .toLocaleString .toLocaleDateString .toLocaleTimeString
-// The locale methods of `Date` without arguments, which need no locale data. In edition 1, they equal `toString`,
-// `toDateString` and `toTimeString`.
+// The locale methods of `Date` without arguments, which need no locale data.
 
-import { edition } from "troupe:settings";
 import { defineMembers, indirectLocale } from "../members.ts";
 
 const { getTime } = Date.prototype;
@@ -23,7 +21,7 @@ const WRITERS = {
   toLocaleTimeString: time,
 };
 
-for (const [name, write] of edition > 1 ? Object.entries(WRITERS) : []) {
+for (const [name, write] of Object.entries(WRITERS)) {
   defineMembers(Date.prototype, {
     [name](this: Date, locales: unknown = undefined, options: unknown = undefined): string {
       if (locales !== undefined || options !== undefined) throw indirectLocale(`date.${name}(locale)`);

@@ -1,7 +1,6 @@
 // @triggers .toLocaleString
-// `toLocaleString` of numbers without arguments, which needs no locale data. In edition 1, it equals `toString`.
+// `toLocaleString` of numbers without arguments, which needs no locale data.
 
-import { edition } from "troupe:settings";
 import { defineMembers, indirectLocale } from "../members.ts";
 import { digitOptions, fromValue, round } from "../numbers/decimal.ts";
 
@@ -17,7 +16,7 @@ function english(input: unknown): string {
   return fraction ? `${text}.${fraction}` : text;
 }
 
-for (const { prototype } of edition > 1 ? [Number, BigInt] : []) {
+for (const { prototype } of [Number, BigInt]) {
   const valueOf: () => unknown = prototype.valueOf;
   defineMembers(prototype, {
     toLocaleString(locales: unknown = undefined, options: unknown = undefined): string {

@@ -1,6 +1,5 @@
 // Sends a request to the `Http` service, and turns its answer into a response.
 
-import { edition, usesStreams } from "troupe:settings";
 import { optional } from "../optional.ts";
 import { readDataUrl } from "./data-url.ts";
 import type { Download } from "./download.ts";
@@ -31,9 +30,6 @@ const RESERVED_HEADERS = new Set(
 /** Libraries limit a request with a signal, and a language model can be silent for minutes. */
 const IDLE_TIMEOUT_MS = 600_000;
 
-/** Edition 1 promises complete responses to a script that only iterates over `body`. */
-const MAY_STREAM = edition >= 2 || usesStreams;
-
 function headersOf(table: HeaderTable): Record<string, HeaderValue> {
   const headers: [string, HeaderValue][] = [];
   for (const [name, values] of table) {
@@ -46,21 +42,11 @@ function headersOf(table: HeaderTable): Record<string, HeaderValue> {
   return Object.fromEntries(headers);
 }
 
-/** Before edition 3, `Http` returns a body that it cannot decompress as it arrived. */
-function isStillCompressed({ base64, status, headers }: Outcome): boolean {
-  if (edition >= 3 || base64 === undefined || status === 206) return false;
-  const codings = String(headers?.["content-encoding"]).toLowerCase().split(",");
-  return codings.some(coding => ["gzip", "x-gzip", "deflate", "br", "zstd"].includes(coding.trim()));
-}
-
 function toResponse(outcome: Outcome, exchange: Exchange): Response {
   if (outcome.type === "error") throw networkError("fetch failed", outcome);
   if (exchange.redirect === "error" && REDIRECT_STATUSES.includes(outcome.status!)) {
     const message = `${exchange.url} redirects, and \`redirect\` is "error"`;
     throw networkError("fetch failed", { code: "E-http-redirect", message });
-  }
-  if (isStillCompressed(outcome)) {
-    throw networkError("fetch failed", { message: `the body of ${exchange.url} cannot be decompressed` });
   }
   if (exchange.integrity && !hasIntegrity(outcome, exchange.integrity)) {
     throw networkError("fetch failed", { message: `the body of ${exchange.url} does not match \`integrity\`` });
@@ -145,11 +131,9 @@ export function send(request: RequestState, content: Content | undefined, given:
   else if (content) message.base64 = runtime.encodeBase64(content);
   if (redirect !== "follow") message.redirect = "manual";
   message.raw = true;
-  if (edition >= 3) message.standard = true;
-  // `unless` sees only errors, so a status must arrive as one.
-  if (options.retry?.unless) message.ok = true;
-  if (options.timeout === undefined && (edition >= 2 || signal)) message.idleTimeout = IDLE_TIMEOUT_MS;
-  if (!MAY_STREAM || !optional.ReadableStream || integrity) return receiveWhole(callHttp(message, options), exchange);
+  message.standard = true;
+  if (options.timeout === undefined) message.idleTimeout = IDLE_TIMEOUT_MS;
+  if (!optional.ReadableStream || integrity) return receiveWhole(callHttp(message, options), exchange);
   message.stream = true;
   return callWithProgress(message, options, exchange);
 }

@@ -1,6 +1,4 @@
 // The built-in functions that handle plain URLs and headers. They return `undefined` for anything else.
-//
-// Before semantics version 7, the compiler replaces this file with `no-fast-path.ts`.
 
 export const plainUrl = native("fetch.plainUrl");
 export const plainHeaderTable = native("fetch.plainHeaderTable");

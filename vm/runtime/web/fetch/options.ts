@@ -14,7 +14,7 @@ export interface FetchOptions extends RequestOptions {
 
 export interface CallOptions {
   timeout?: unknown;
-  retry?: { unless?: unknown };
+  retry?: object;
   key?: unknown;
   as?: string;
   progress?: (batch: Batch) => void;

@@ -1,6 +1,5 @@
 // `Request`.
 
-import { edition } from "troupe:settings";
 import { AbortSignal } from "../events.ts";
 import { INTERNAL, isObject, requireArguments, toChoice, toOptions } from "../idl.ts";
 import { optional } from "../optional.ts";
@@ -139,8 +138,7 @@ function newHints(options: RequestOptions, inherited: Hints, method: string): Hi
   const { keepalive = inherited.keepalive, referrer = inherited.referrer } = options;
   const { referrerPolicy = inherited.referrerPolicy } = options;
   const hints = { cache, credentials, keepalive: !!keepalive, mode, referrer, referrerPolicy };
-  // Edition 1 has always accepted any value for them.
-  if (edition >= 2) validateHints(options, hints, method);
+  validateHints(options, hints, method);
   return hints;
 }
 

@@ -1,6 +1,5 @@
 // `Response`.
 
-import { edition, usesStreams } from "troupe:settings";
 import { INTERNAL, toOptions } from "../idl.ts";
 import { defineBody } from "./body.ts";
 import type { Message } from "./body.ts";
@@ -34,8 +33,6 @@ export interface Target {
   method: string;
 }
 
-/** In edition 1, `statusText` has always been empty. */
-const HAS_REASONS = edition >= 2 || usesStreams;
 const NULL_BODY_STATUSES = [101, 103, 204, 205, 304];
 export const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
@@ -55,7 +52,7 @@ function newState(options: ResponseOptions | null, hasBody: boolean): ResponseSt
 /** Converts a reply of `Http`, or the head of a response whose body arrives through `stream`. */
 export function receivedResponse(outcome: Outcome, request: Target, stream?: BodyStream): Response {
   const { status = 200, url = request.url, body, base64 } = outcome;
-  const statusText = outcome.statusText ?? ((HAS_REASONS && REASONS[status]) || "");
+  const statusText = outcome.statusText ?? REASONS[status] ?? "";
   const headers: HeaderTable = new Map();
   let payload;
   if (request.method === "HEAD" || NULL_BODY_STATUSES.includes(status)) payload = null;

@@ -1,6 +1,4 @@
 // The classes of the Streams standard, and the facts about a stream that `fetch` needs.
-//
-// Before semantics version 7, and with `"streams": "polyfill"` in the manifest, the compiler replaces this file with `polyfill.ts`.
 
 export { ReadableByteStreamController, ReadableStreamBYOBRequest } from "./byte-controller.ts";
 export { disturb, isDisturbed } from "./engine.ts";

@@ -1,0 +1,97 @@
+// Reads the record of a step that a stored program has begun, if that program retried by running the function again. Such a `log`
+// can be in the result of a keyed step, in a dead letter, and in the heap of a migrated run.
+//
+// A log does not identify its requests exactly, so no recorded answer is reused. An operator decides about each further write of the
+// step, and one that is resent has its first key.
+
+import { withText } from "./contents.ts";
+import { labelOf } from "./operator.ts";
+import type { Outcome, Outgoing, Step } from "./records.ts";
+import type { Journal, Try } from "./retries/records.ts";
+import { scheduler } from "./tasks.ts";
+
+interface LoggedRequest {
+  kind: string;
+  text: string;
+  key: string;
+  isRead: boolean;
+  state: "open" | "answered" | "unsent" | "unknown";
+  outcome?: Outcome;
+  /** When it was first sent without a definite answer. */
+  doubtSince?: number;
+  isReported?: boolean;
+}
+
+interface Log extends Pick<Journal, "id" | "startedAt" | "tries" | "counts" | "reads" | "steps"> {
+  requests: LoggedRequest[];
+  /** The UUIDs that its tries have generated, and the number of those before the last inner step. */
+  uuids?: { all: string[]; kept: number };
+}
+
+export interface WithLog {
+  log?: Log;
+}
+
+export interface LoggedWrite extends Pick<LoggedRequest, "kind" | "text" | "key" | "isReported"> {
+  effect: "none" | "done" | "unknown";
+}
+
+function toLoggedWrite({ kind, text, key, state, outcome, doubtSince, isReported }: LoggedRequest): LoggedWrite {
+  const hasSucceeded = state === "answered" && !outcome?.failure;
+  const effect = hasSucceeded ? "done" : doubtSince === undefined ? "none" : "unknown";
+  return { kind, text, key, isReported, effect };
+}
+
+/** Returns whether a write that no try has reached since may have had an effect. */
+export function hasLoggedEffect({ loggedWrites }: Journal): boolean {
+  return loggedWrites?.some(write => write.effect !== "none") === true;
+}
+
+/** Leaves a gap for each UUID that no receiver can have. */
+function sharedUuids({ uuids, requests }: Log): Journal["loggedUuids"] {
+  const isWritten = (uuid: string): boolean => requests.some(request => !request.isRead && request.text.includes(uuid));
+  return uuids?.all.map((uuid, at) => (at < uuids.kept || isWritten(uuid) ? uuid : undefined));
+}
+
+function hasInnerEffect({ state, hasNoEffect, doubtSince }: Step): boolean {
+  return state === "completed" ? !hasNoEffect : doubtSince !== undefined;
+}
+
+/** Gives a step a journal in place of the log that `holder` has, if any. Its inner steps keep their own records. */
+export function convertLog(step: Step, holder: WithLog = step as WithLog): void {
+  const { log } = holder;
+  if (!log) return;
+  holder.log = undefined;
+  const { id, startedAt, tries, counts, reads, steps } = log;
+  const loggedWrites = log.requests.filter(request => !request.isRead).map(toLoggedWrite);
+  step.journal = { id, startedAt, tries, counts, reads, steps, loggedWrites, failures: 0, requests: [], events: 0, lastWrite: 0, readBytes: 0 };
+  step.journal.loggedUuids = sharedUuids(log);
+  const innerSteps = [...(steps?.values() ?? [])];
+  innerSteps.forEach(inner => convertLog(inner));
+  if (hasLoggedEffect(step.journal) || innerSteps.some(hasInnerEffect)) step.doubtSince ??= startedAt;
+}
+
+/** Returns the logged write that a new one stands for: an equal one, or else the next of its kind, which may have had other times. */
+export function takeLoggedWrite(journal: Journal, outgoing: Outgoing): LoggedWrite | undefined {
+  const candidates = journal.loggedWrites!.filter(write => write.kind === outgoing.kind);
+  const logged = candidates.find(write => write.text === withText(outgoing).text) ?? candidates.at(0);
+  if (logged) journal.loggedWrites = journal.loggedWrites!.filter(write => write !== logged);
+  return logged;
+}
+
+/** Repeats a UUID that a receiver may already have, because later requests and the result may name it. */
+export function takeLoggedUuid(current: Try, source: string): string | undefined {
+  if (!source.startsWith("uuid")) return undefined;
+  const at = current.uuidCount ?? 0;
+  current.uuidCount = at + 1;
+  return current.journal.loggedUuids![at];
+}
+
+/** Reports the writes in doubt that a step has ended without reaching. */
+export function reportLoggedWrites(step: Step, { loggedWrites = [] }: Journal): void {
+  for (const write of loggedWrites) {
+    if (write.effect !== "unknown" || write.isReported) continue;
+    write.isReported = true;
+    scheduler("report", "open-call", labelOf(step), `${write.kind} may have taken effect`, write.key);
+  }
+}
