@@ -12,7 +12,7 @@ use compiler::modules::{Declarations, Required};
 use server::outgoing::DevelopmentSecrets;
 use vm::placeholder;
 
-/// In editions 1 and 2, a variable is a secret if a part of its name ends with one of these.
+/// A variable looks like a secret if a part of its name ends with one of these.
 const SECRET_ENDINGS: [&str; 10] = [
     "KEY",
     "TOKEN",
@@ -124,18 +124,12 @@ impl Variables {
     fn classify(&self, name: &str, value: &str, declared: &Declarations) -> (Kind, bool) {
         let default = declared.values.get(name);
         match declared.required.get(name) {
-            _ if declared.edition.has_workflows() && includes_secret(value, declared) => {
-                (Kind::Unclosed, false)
-            }
+            _ if includes_secret(value, declared) => (Kind::Unclosed, false),
             Some(Required::Plain) => (Kind::Plain, false),
             Some(Required::ReadableSecret) => (Kind::ReadableSecret, false),
             None if default.is_some_and(|it| placeholder::find(it).is_some()) => {
                 (Kind::Secret, false)
             }
-            None if !declared.edition.has_workflows() && is_secret(name, value) => {
-                (Kind::Secret, true)
-            }
-            None if !declared.edition.has_workflows() => (Kind::Plain, default.is_none()),
             // A flag is as explicit as a declaration, unless it would upload a credential.
             None if default.is_some() || self.flags.contains(name) && !is_secret(name, value) => {
                 (Kind::Plain, false)
@@ -164,17 +158,12 @@ impl Variables {
         self.values.iter().filter_map(public).collect()
     }
 
-    /// Returns the secrets for `troupe dev`. The edition does not matter, because a program has no placeholder for a
-    /// variable that it ignores.
+    /// Returns the secrets for `troupe dev`.
     pub(crate) fn secrets(&self, declared: &Declarations) -> DevelopmentSecrets {
-        let declared = Declarations {
-            edition: vm::Edition::First,
-            ..declared.clone()
-        };
         let mut secrets = DevelopmentSecrets::default();
         for (name, value) in &self.values {
-            if self.classify(name, value, &declared).0 == Kind::Secret {
-                let secret = secret_name(name, &declared);
+            if self.classify(name, value, declared).0 == Kind::Secret {
+                let secret = secret_name(name, declared);
                 if let Some(prefix) = name.strip_suffix("SECRET_ACCESS_KEY") {
                     let id = format!("{prefix}ACCESS_KEY_ID");
                     let id = self.values.get(&id).or(declared.values.get(&id));
@@ -365,7 +354,6 @@ mod tests {
             ..Variables::default()
         };
         let declared = Declarations {
-            edition: vm::Edition::Third,
             required: ["A", "TEXT"]
                 .map(|name| (name.to_owned(), Required::Plain))
                 .into(),
@@ -430,7 +418,6 @@ mod tests {
         let variables =
             of_file("AUTH_ENABLED=true\nTOKEN_TTL=60\nDB_PWD=hidden\nMODEL=hidden\nSIGNING=hidden");
         let declared = Declarations {
-            edition: vm::Edition::Third,
             values: [
                 ("TOKEN_TTL".into(), "1".into()),
                 ("SIGNING".into(), placeholder::new("signing", "")),

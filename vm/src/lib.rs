@@ -22,6 +22,7 @@ mod queries;
 pub mod reactive;
 pub mod snapshot;
 pub mod spans;
+pub mod stored;
 mod tasks;
 mod trees;
 pub mod turn;

@@ -517,9 +517,7 @@ fn variables_of(path: &Path, project: &ProjectArguments) -> Option<Variables> {
 }
 
 fn with_given(project: &Project, root: &ScriptRoot) -> Variables {
-    let given = root
-        .variables
-        .public(&project.declarations(project.edition));
+    let given = root.variables.public(&project.declarations());
     let mut variables = project.variables.clone();
     compiler::modules::add_variables(&mut variables, given);
     variables

@@ -13,7 +13,6 @@ pub mod functions;
 #[cfg(test)]
 mod fuzz;
 mod lints;
-mod migration_rules;
 pub mod modules;
 mod portability;
 mod runtime;
@@ -40,4 +39,4 @@ pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use modules::{FileError, Files, Rejected};
 pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};
-pub use variables::{accepts_guessable_placeholders, manifest_of};
+pub use variables::manifest_of;

@@ -40,7 +40,7 @@ codes! {
     IMPORT_NOT_TEXT = "E0124" "file is not valid UTF-8";
     EXPORT_AMBIGUOUS = "E0125" "ambiguous export";
     CHANGING_NAMESPACE = "E0126" "module namespace with mutable exports used as a value";
-    BAD_EDITION = "E0127" "invalid edition directive";
+    NOT_A_TREE = "E0127" "`act` is given an async function or a class";
     BAD_MANIFEST = "E0128" "invalid project manifest";
     VARIABLE_MISSING = "E0129" "environment variable is not defined";
     SECRET_USED = "E0130" "code needs the value of a secret";

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub struct Semantics(u32);
 
 /// The newest version that this binary supports.
-pub const LATEST: Semantics = Semantics(7);
+pub const LATEST: Semantics = Semantics(8);
 
 /// The oldest version that this binary supports.
 pub const OLDEST: Semantics = Semantics(1);
@@ -414,5 +414,9 @@ predicates! {
         uses_workflow_terms,
         /// An op that the fast path leaves to the slow path because of the instruction limit has had no effect.
         declines_without_effect,
+    }
+    8 => {
+        /// A program with the runtime of workflows and actors can have command trees.
+        runs_mixed_programs,
     }
 }

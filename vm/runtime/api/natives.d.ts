@@ -1,6 +1,8 @@
 // The operations of the scheduler on which the module `troupe` is built. `vm/src/tasks/turn/operations.rs` implements them.
 
 interface Scheduler {
+  /** Records a workflow or an actor. Only the build stage implements it. */
+  (operation: "defineWorker", body: unknown, options: object): unknown;
   /** Attaches a task to the current handler or run. Returns its cause: 32 digits, and then the number of its undos. */
   (operation: "beginFrame", task: object): string;
   /** Creates a scope in the current one. A step or a try has a span, and no cancellation reaches into a shield. */

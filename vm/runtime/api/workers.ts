@@ -66,8 +66,7 @@ function define(body: Body, options: Options, isWorkflow: boolean): unknown {
   if (options.revert !== undefined) body[DEFINITION].revert = readRevert(options);
   const own = ["input", "revert", "methods", "transient", "formerly"];
   const rest = Object.fromEntries(Object.entries(options).filter(([name]) => !own.includes(name)));
-  const { act } = runtime.api as unknown as { act(body: unknown, options: Options): unknown };
-  return act(body, { ...rest, fields: readFields(takeFormerMethods(body, options)), daemon: isWorkflow ? false : undefined });
+  return scheduler("defineWorker", body, { ...rest, fields: readFields(takeFormerMethods(body, options)), daemon: isWorkflow ? false : undefined });
 }
 
 export function workflow(body: Body, options?: object): unknown {

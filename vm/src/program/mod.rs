@@ -27,9 +27,6 @@ use js::limits::{Limit, Limits};
 use js::machine::memory::MemoryPool;
 use js::source::{Source, Sources, Span};
 
-/// The generated file that marks the programs of a project with `"changedRequests": "confirm"`.
-pub const CONFIRMED_REQUESTS_FILE: &str = "troupe:confirmed-requests.ts";
-
 /// The format version, which is the first byte of an encoded program.
 pub const PROGRAM_VERSION: u8 = 3;
 
@@ -276,12 +273,6 @@ impl Program {
     pub fn edition(&self) -> Edition {
         let standard = self.content.code.standard.as_ref();
         standard.map_or(Edition::First, |standard| standard.edition)
-    }
-
-    /// Returns whether the program's manifest has `"changedRequests": "confirm"`.
-    pub fn confirms_changed_requests(&self) -> bool {
-        let mut sources = self.sources().iter();
-        sources.any(|source| source.name == CONFIRMED_REQUESTS_FILE)
     }
 
     /// Returns the program's hash.

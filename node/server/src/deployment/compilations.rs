@@ -19,7 +19,6 @@ struct Entry {
     lints: Vec<vm::Diagnostic>,
     sources: vm::Sources,
     project: Option<compiler::modules::Project>,
-    names_edition: bool,
 }
 
 struct Compilation {
@@ -49,7 +48,6 @@ impl Compilations {
                 each.sources.clone()
             },
             project: each.project.clone(),
-            names_edition: each.names_edition,
         });
         let entries = entries.collect();
         let mut all = self.0.lock();
@@ -83,7 +81,6 @@ impl Deployment {
                 lints: entry.lints.clone(),
                 sources: entry.sources.clone(),
                 project: entry.project.clone(),
-                names_edition: entry.names_edition,
                 is_return: false,
                 scope: None,
             });

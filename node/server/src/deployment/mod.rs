@@ -78,8 +78,6 @@ pub struct Deployed {
     pub sources: vm::Sources,
     /// The project of the entry file.
     project: Option<compiler::modules::Project>,
-    /// Whether a directive or a manifest has selected the edition.
-    names_edition: bool,
     /// Whether workers return to this program from a later one, in a rollback or after `git revert`.
     pub is_return: bool,
     /// The exported workers to deploy; `None` for all.
@@ -95,7 +93,6 @@ impl Deployed {
             lints: Vec::new(),
             sources: vm::Sources::default(),
             project: None,
-            names_edition: true,
             is_return: true,
             scope: Some(scope),
         }
@@ -148,7 +145,7 @@ impl Deployment {
             program_bytes: self.gateway.limits().program_bytes,
             ..BuildLimits::default()
         };
-        let mut scripts = self.for_active_semantics(scripts);
+        let mut scripts = scripts.clone();
         scripts.files.salt = Some(self.record_secrets(&scripts).await?);
         if let Some(programs) = self.compiled_before(&scripts).await {
             return Ok(programs);
@@ -157,14 +154,6 @@ impl Deployment {
         check_names(&programs)?;
         self.compilations.remember(scripts, &programs);
         Ok(programs)
-    }
-
-    /// Returns a copy of scripts that compiles to programs which every node can run, also during a held upgrade.
-    fn for_active_semantics(&self, scripts: &Scripts) -> Scripts {
-        let mut scripts = scripts.clone();
-        let system = self.gateway.system();
-        scripts.files.semantics = system.is_upgrade_held().then_some(system.semantics);
-        scripts
     }
 
     /// Checks that every node can run the editions and the options of the programs.
@@ -295,7 +284,6 @@ fn compile_entries(scripts: &Scripts, limits: &BuildLimits) -> Result<Vec<Deploy
                 lints: compiled.lints,
                 sources: compiled.sources,
                 project: compiled.project,
-                names_edition: compiled.names_edition,
                 is_return: false,
                 scope: None,
             }),

@@ -6,7 +6,6 @@
 use api::ObsoleteView;
 use cluster::system::WorkerOrigin;
 use transport::Namespace;
-use vm::Edition;
 use vm::Semantics;
 use vm::source::Lookup;
 
@@ -121,7 +120,6 @@ impl Deployment {
                 )));
             }
             self.check_environment(namespace, scripts, each)?;
-            self.check_downgrade(namespace, each).await?;
         }
         self.check_webhooks(namespace, scripts, programs)?;
         let obsolete = self.obsolete(namespace, scripts, programs).await;
@@ -170,31 +168,6 @@ impl Deployment {
                  pass `--environment {environment}`"
             ))),
         }
-    }
-
-    /// Rejects a script that falls back to the first edition, as one does that is uploaded without its manifest.
-    async fn check_downgrade(
-        &self,
-        namespace: &Namespace,
-        new: &Deployed,
-    ) -> Result<(), GatewayError> {
-        if new.names_edition || !new.program.is_standard() {
-            return Ok(());
-        }
-        for (name, id) in self.gateway.names(namespace) {
-            if defines(std::slice::from_ref(new), &name)
-                && let Some(old) = self.program_by(namespace, &name, id).await
-                && old.edition() != Edition::First
-            {
-                return Err(GatewayError::BadRequest(format!(
-                    "{name} is deployed in edition {}, but `{}` names no edition; deploy it with its \
-                     `troupe.project.json` or its directive, or start it with `\"use edition 1\";` to go back",
-                    old.edition().number(),
-                    new.file
-                )));
-            }
-        }
-        Ok(())
     }
 
     async fn obsolete(

@@ -127,11 +127,7 @@ impl Deployment {
             if let Some(conflict) = conflict.or_else(|| names.reuse(each, worker, scripts)) {
                 problems.push(conflict);
             } else if let Some(question) = self.possible_rename(&names, each, worker).await? {
-                let is_explicit = each
-                    .project
-                    .as_ref()
-                    .is_some_and(|it| it.has_explicit_renames);
-                if is_explicit && scripts.requires_decisions && !each.is_return {
+                if scripts.requires_decisions && !each.is_return {
                     problems.push(question);
                 } else {
                     warnings.push(question);

@@ -301,7 +301,6 @@ fn request(scripts: Scripts) -> DeployRequest {
         packages: files.packages.into_iter().map(link).collect(),
         environment: files.environment,
         variables: files.variables,
-        requires_edition: files.edition.map(vm::Edition::number),
         ..DeployRequest::default()
     }
 }

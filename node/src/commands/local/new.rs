@@ -128,10 +128,8 @@ fn manifest(name: &str, typescript: bool) -> String {
     } else {
         "counter.js"
     };
-    let (name, edition) = (serde_json::json!(name), vm::Edition::LATEST.number());
-    format!(
-        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"retries\": \"requests\",\n  \"renames\": \"explicit\",\n  \"entries\": [\"{entry}\"]\n}}\n"
-    )
+    let name = serde_json::json!(name);
+    format!("{{\n  \"name\": {name},\n  \"entries\": [\"{entry}\"]\n}}\n")
 }
 
 /// Returns the paths and contents of a project with only a worker.

@@ -43,7 +43,7 @@ impl<'a> Compiler<'a> {
         if self.require(call) {
             return;
         }
-        if !self.is_foreign() && !self.linker.linking.has_platform {
+        if !self.is_standard() {
             self.reject_locale(call);
         }
         self.check_built_in_call(&call.callee);

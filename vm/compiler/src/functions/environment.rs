@@ -8,7 +8,6 @@ use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
 use super::linker::Linker;
-use super::linking::Linking;
 
 /// The prefixes that vendors give their live keys, so that scanners can find them.
 const KEY_PREFIXES: [&str; 9] = [
@@ -36,7 +35,7 @@ pub(super) fn check(semantic: &Semantic<'_>, linker: &mut Linker) {
         AstKind::StaticMemberExpression(read) if is_environment(&read.object, semantic) => {
             let name = read.property.name.as_str();
             let is_defined = name == "NODE_ENV" || linker.linking.environment.contains(name);
-            (!is_defined).then(|| missing(read, node.id(), semantic))?.map(|report| report.with_hint(hint(name, &linker.linking)))
+            (!is_defined).then(|| missing(read, node.id(), semantic))?.map(|report| report.with_hint(hint(name)))
         }
         _ => None,
     });
@@ -97,15 +96,9 @@ fn missing(
     Some(report)
 }
 
-fn hint(name: &str, linking: &Linking) -> String {
-    if linking.declares_variables {
-        format!(
-            "declare it under `variables` in `troupe.project.json`: with its value, as `null` to take the value from \
-             `.env`, or as `{{ \"secret\": \"{name}\" }}`"
-        )
-    } else {
-        format!(
-            "add it to `variables` in `troupe.project.json`, or pass `--env {name}=…` or `--env-file .env`"
-        )
-    }
+fn hint(name: &str) -> String {
+    format!(
+        "declare it under `variables` in `troupe.project.json`: with its value, as `null` to take the value from \
+         `.env`, or as `{{ \"secret\": \"{name}\" }}`"
+    )
 }

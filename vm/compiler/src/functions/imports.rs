@@ -16,6 +16,7 @@ use super::Compiler;
 use super::api_hints::replacement;
 use super::exports::{Binding, ambiguous};
 use super::unsupported::Construct;
+use crate::syntax::TREE_ONLY;
 
 impl<'a> Compiler<'a> {
     pub(super) fn import(&mut self, import: &ImportDeclaration<'a>) {
@@ -69,18 +70,15 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Returns whether the API is a module like any other, as in edition 3.
+    /// Returns whether the API is a module like any other, as it is in a program with workflows or actors.
     pub(super) fn imports_api(&self) -> bool {
         self.file.imports.contains_key("troupe")
     }
 
     /// Resolves a name imported from another file or from `troupe`.
     pub(super) fn imported(&mut self, file: &str, wanted: &str, span: Span) -> Binding {
-        if file == "troupe" && !self.imports_api() {
-            return match self.file.imports.get(crate::runtime::UPGRADE) {
-                Some(&target) if wanted == "upgrade" => self.export_of(target, wanted, span),
-                _ => self.imported_from_language(wanted, span),
-            };
+        if file == "troupe" && (!self.imports_api() || self.names.is_ambient(wanted)) {
+            return self.imported_from_language(wanted, span);
         }
         match self.file.imports.get(file).copied() {
             Some(target) => self.export_of(target, wanted, span),
@@ -144,7 +142,11 @@ impl<'a> Compiler<'a> {
             .flat_map(|exports| exports.names.keys().map(String::as_str))
             .collect();
         if self.file.imports.get("troupe") == Some(&target) {
-            let message = format!("module `troupe` does not export `{wanted}` in edition 3");
+            let message = if TREE_ONLY.contains(&wanted) {
+                format!("`{wanted}` belongs to command trees, and this program has none")
+            } else {
+                format!("module `troupe` does not export `{wanted}`")
+            };
             let hint = replacement(wanted).map(str::to_owned).or_else(|| {
                 closest(wanted, all.iter().copied()).map(|guess| format!("did you mean `{guess}`?"))
             });

@@ -11,20 +11,15 @@ use crate::modules::{FileFormat, FileKind};
 #[derive(Default)]
 pub(super) struct Linking {
     pub(super) kinds: Vec<FileKind>,
-    /// Whether the script's own files can read `process`.
-    pub(super) has_process: bool,
     /// The names of the variables in `process.env`.
     pub(super) environment: BTreeSet<String>,
     /// Those that hold the placeholder of a secret.
     pub(super) secrets: BTreeSet<String>,
-    /// Whether only the manifest says which variables are secrets, as in edition 3.
-    pub(super) declares_variables: bool,
     /// The files in which `Function` throws.
     pub(super) without_code_generation: BTreeSet<usize>,
     /// These are as in `Graph`.
     pub(super) imported_common_js: BTreeSet<usize>,
     pub(super) dynamic_roots: BTreeMap<usize, usize>,
-    pub(super) has_platform: bool,
     pub(super) globals: BTreeSet<&'static str>,
     pub(super) runtime_files: BTreeMap<String, usize>,
     pub(super) variables: BTreeMap<(usize, String), u32>,

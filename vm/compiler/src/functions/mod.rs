@@ -4,7 +4,7 @@
 //! types are erased. A program is rejected if a table index does not fit its instruction. Every instruction maps to a
 //! source span.
 
-mod api_hints;
+pub(crate) mod api_hints;
 mod assignments;
 mod calls;
 mod closures;
@@ -149,7 +149,6 @@ pub fn compile_standard(
             origin,
             ..FileKind::default()
         }],
-        has_platform: true,
         ..Graph::default()
     };
     let errors = crate::runtime::add_to(&mut graph, limits);
@@ -167,7 +166,6 @@ pub fn compile_as_package(
         Graph::load(entry, files, limits).map_err(|rejected| rejected.diagnostics)?;
     let own = graph.kinds.len();
     if has_runtime {
-        graph.edition = vm::Edition::Second;
         import_errors.extend(crate::runtime::add_to(&mut graph, limits));
     }
     graph.kinds[..own]
@@ -214,6 +212,8 @@ struct Compiler<'a> {
     /// The hidden variable that holds the object of each TypeScript namespace or enum, by the scope of its body.
     holders: BTreeMap<ScopeId, SymbolId>,
     linked_arguments: BTreeMap<SymbolId, LinkedArgument>,
+    /// The number of classes around the code that is being compiled.
+    class_depth: u32,
 }
 
 /// The file that is being compiled.
@@ -223,10 +223,18 @@ struct File<'a> {
     source: &'a Source,
     kind: FileKind,
     classes: ClassSettings,
-    /// Whether the program has `"retries": "requests"`.
-    resends_requests: bool,
+    tree_scope: TreeScope,
     /// The file index for each import specifier.
     imports: &'a BTreeMap<String, usize>,
+}
+
+/// The part of a file in which undeclared names have the meaning that command trees give them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TreeScope {
+    Nowhere,
+    /// The program also has workflows or actors, in which a missing import must stay an error.
+    OutsideAsyncCode,
+    Everywhere,
 }
 
 /// A function that is being compiled.
@@ -346,6 +354,7 @@ impl<'a> Compiler<'a> {
             common_js: None,
             holders: BTreeMap::new(),
             linked_arguments: BTreeMap::new(),
+            class_depth: 0,
         }
     }
 

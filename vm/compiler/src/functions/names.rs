@@ -12,9 +12,10 @@ use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
 
-use super::Compiler;
 use super::exports::Binding;
 use super::unsupported::Construct;
+use super::{Compiler, TreeScope};
+use crate::syntax::TREE_NAMES;
 
 /// The location of a variable relative to the function being compiled.
 #[derive(Clone, Copy, Debug)]
@@ -337,15 +338,33 @@ impl<'a> Compiler<'a> {
         });
     }
 
+    fn is_in_tree_scope(&self) -> bool {
+        match self.file.tree_scope {
+            TreeScope::Nowhere => false,
+            TreeScope::OutsideAsyncCode => {
+                self.class_depth == 0 && !self.open.iter().any(|it| it.details.kind.is_async())
+            }
+            TreeScope::Everywhere => true,
+        }
+    }
+
     /// Emits code that pushes the value of an identifier that the script does not declare.
     pub(super) fn read_free(&mut self, name: &str, span: Span) {
-        if self.names.is_ambient(name) && !self.is_foreign() {
+        let is_tree_code = self.is_in_tree_scope();
+        if self.names.is_ambient(name) && is_tree_code && !self.is_foreign() {
             self.read_imported_api(name, span);
+        } else if self.imports_api()
+            && TREE_NAMES.contains(&name)
+            && is_tree_code
+            && !self.is_foreign()
+        {
+            let binding = self.imported("troupe", name, span);
+            self.read_binding(&binding, name, span);
         } else if (self.is_standard() && self.read_standard_global(name))
             || self.read_global(name, span)
         {
             // `read_global` has emitted the read or reported an error.
-        } else if self.imports_api() {
+        } else if !is_tree_code {
             self.unknown_name(name, span);
             self.emit(Instruction::Undefined);
         } else if name.starts_with(|first: char| first.is_uppercase()) {
@@ -383,10 +402,10 @@ impl<'a> Compiler<'a> {
             span,
             format!("`{name}` is not defined"),
         );
-        let hint = if self.imports_api() {
-            self.import_hint(name)
+        let hint = if self.is_in_tree_scope() {
+            self.names.hint(name).or_else(|| self.import_hint(name))
         } else {
-            self.names.hint(name)
+            self.import_hint(name)
         };
         let hint = hint.or_else(|| {
             if name.starts_with("__") && name.ends_with("__") {
@@ -404,7 +423,7 @@ impl<'a> Compiler<'a> {
             closest(name, known.chain(super::globals::NAMES.iter().copied()))
                 .map(|guess| format!("did you mean `{guess}`?"))
         });
-        let may_be_service = self.imports_api() && name.starts_with(char::is_uppercase);
+        let may_be_service = name.starts_with(char::is_uppercase);
         let as_service = || format!("import it, or write `service(\"{name}\")` for a service");
         if let Some(hint) = hint.or_else(|| may_be_service.then(as_service)) {
             diagnostic = diagnostic.with_hint(hint);

@@ -7,6 +7,7 @@ use oxc_allocator::Allocator;
 use oxc_diagnostics::OxcDiagnostic;
 use oxc_parser::Parser;
 use oxc_semantic::SemanticBuilder;
+use vm::bytecode::standard::Standard;
 use vm::codes;
 use vm::limits::BuildLimits;
 use vm::source::Span;
@@ -15,7 +16,7 @@ use vm::source::diagnostic::Diagnostic;
 use super::linker::Linker;
 use super::unsupported::Construct;
 use super::variables::Variables;
-use super::{Compiler, File, Module, Names};
+use super::{Compiler, File, Module, Names, TreeScope};
 use crate::modules::{FileFormat, FileKind, Graph};
 use crate::syntax::{self, check_nesting, parse_options, source_type, syntax_error};
 use oxc_ast::ast::Program;
@@ -32,9 +33,7 @@ pub(super) fn compile(
 ) -> Result<Module, Vec<Diagnostic>> {
     let mut linked = Linker::new(graph.sources.clone());
     if is_standard {
-        linked.code.standard.get_or_insert_default().edition = graph.edition;
-        linked.linking.has_platform = graph.has_platform;
-        linked.linking.has_process = graph.has_platform || graph.project.is_some();
+        linked.code.standard = Some(Box::new(Standard::current()));
         linked
             .linking
             .dynamic_roots
@@ -52,7 +51,6 @@ pub(super) fn compile(
             .iter()
             .filter(|(_, value)| vm::placeholder::find(value).is_some());
         linked.linking.secrets = secrets.map(|(name, _)| name.clone()).collect();
-        linked.linking.declares_variables = graph.edition.has_workflows();
         let files = 0..graph.sources.len();
         linked.linking.without_code_generation =
             files.filter(|file| !graph.generates_code(*file)).collect();
@@ -64,7 +62,7 @@ pub(super) fn compile(
         };
         let before = linked.mark();
         let file = File {
-            resends_requests: graph.resends_requests(),
+            tree_scope: tree_scope(graph, *file),
             index: *file,
             source,
             kind: graph.kinds[*file],
@@ -78,6 +76,18 @@ pub(super) fn compile(
         .into_iter()
         .for_each(|diagnostic| linked.report(diagnostic));
     linked.finish()
+}
+
+fn tree_scope(graph: &Graph, file: usize) -> TreeScope {
+    let program = graph.api_use();
+    let own = graph.api_uses.get(&file).copied().unwrap_or_default();
+    if !program.has_workflows() {
+        TreeScope::Everywhere
+    } else if program.has_trees() && (own.defines_trees || !own.imports_workflow_names) {
+        TreeScope::OutsideAsyncCode
+    } else {
+        TreeScope::Nowhere
+    }
 }
 
 /// Parses a file. A JSON file has no statements.
@@ -148,7 +158,7 @@ fn compile_file(
     if source.is_package() {
         super::package_globals::check(&built.semantic, names, &mut linked);
     }
-    if source.is_own() && linked.linking.has_platform {
+    if source.is_own() && linked.code.standard.is_some() {
         super::environment::check(&built.semantic, &mut linked);
         super::secret_uses::check(&built.semantic, &mut linked);
     }

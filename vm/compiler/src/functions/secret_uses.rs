@@ -70,14 +70,13 @@ pub(super) fn check(semantic: &Semantic<'_>, linker: &mut Linker) {
             _ => {}
         }
     }
-    let is_error = linking.declares_variables;
     for (name, found) in uses.into_iter().take(REPORTS_MAX) {
-        linker.report(diagnostic(&name, found, is_error));
+        linker.report(diagnostic(&name, found));
         linker.facts.hashed_secrets.reported.insert(name);
     }
 }
 
-fn diagnostic(name: &str, (span, verb): Use, is_error: bool) -> Diagnostic {
+fn diagnostic(name: &str, (span, verb): Use) -> Diagnostic {
     let message = format!(
         "`{name}` is a secret, so a worker has only its placeholder, which cannot be {verb}"
     );
@@ -85,7 +84,7 @@ fn diagnostic(name: &str, (span, verb): Use, is_error: bool) -> Diagnostic {
         "declare `\"{name}\": {{ \"readableSecret\": true }}` under `variables` in `troupe.project.json`"
     );
     // The client that presigns may have other credentials.
-    if !is_error || verb == PRESIGNED {
+    if verb == PRESIGNED {
         let hint = format!("{declare}, or `\"{name}\": null` if it is no secret");
         return Diagnostic::lint(codes::SECRET_MAY_BE_USED, span.into(), message).with_hint(hint);
     }

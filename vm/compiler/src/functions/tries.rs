@@ -41,7 +41,7 @@ impl<'a> Compiler<'a> {
     /// Notes the last `catch` clause of an async function's body, if only cleanup follows it. In a script, the code after
     /// a clause that swallows its error may instead be the path of a success.
     pub(super) fn find_last_catch(&mut self, body: &[Statement<'a>]) {
-        if !self.file.resends_requests
+        if !self.imports_api()
             || self.file.source.is_runtime()
             || !self.current().details.kind.is_async()
         {

@@ -3,9 +3,6 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use vm::Edition;
-use vm::Semantics;
-
 use super::path;
 
 /// The values of `process.env`, by name.
@@ -48,11 +45,6 @@ pub trait Files {
     fn salt(&self) -> Option<[u8; 16]> {
         None
     }
-
-    /// Returns the semantics version under which the program must be able to run.
-    fn semantics(&self) -> Semantics {
-        vm::semantics::LATEST
-    }
 }
 
 /// A variable whose value each deploy must give.
@@ -67,8 +59,6 @@ pub enum Required {
 /// What decides whether a program may contain a variable from the command line.
 #[derive(Clone, Debug, Default)]
 pub struct Declarations {
-    /// The program's edition.
-    pub edition: Edition,
     /// The manifest's values and placeholders.
     pub values: Variables,
     /// The variables that the manifest declares without a value.
@@ -113,12 +103,8 @@ pub struct FileSet {
     pub packages: BTreeMap<(String, String), String>,
     /// The selected environment of the project manifest.
     pub environment: Option<String>,
-    /// The newest edition that a manifest or directive selects, which the other machine must support.
-    pub edition: Option<Edition>,
     /// The variables that add to or replace those of the manifest.
     pub variables: Variables,
-    /// The active semantics version of the cluster, if that is not the latest.
-    pub semantics: Option<Semantics>,
     /// The salt of the cluster's placeholders.
     pub salt: Option<[u8; 16]>,
 }
@@ -150,10 +136,6 @@ impl Files for FileSet {
 
     fn salt(&self) -> Option<[u8; 16]> {
         self.salt
-    }
-
-    fn semantics(&self) -> Semantics {
-        self.semantics.unwrap_or(vm::semantics::LATEST)
     }
 }
 

@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use vm::bytecode::standard::FileOrigin;
+use vm::codes;
 use vm::limits::{BuildLimit, BuildLimits};
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{PACKAGE_PREFIX, RUNTIME_PREFIX, Source, Sources, Span};
-use vm::{Edition, codes};
 
 use super::files::{FileError, Files, Variables};
 use super::project::{Project, add_variables};
@@ -23,7 +23,7 @@ use super::{Rejected, built_ins, errors, path};
 mod aws;
 mod builds;
 mod optional;
-use crate::syntax::{EditionDirective, ModuleRequest, RequestKind, Requests, requests};
+use crate::syntax::{ApiUse, ModuleRequest, RequestKind, Requests, requests};
 pub(crate) use builds::NodeBuild;
 
 #[derive(Clone, Debug, Default)]
@@ -38,30 +38,14 @@ pub(crate) struct Graph {
     pub(crate) kinds: Vec<FileKind>,
     /// Whether the program needs standard JavaScript because it has packages, JSON files or an import cycle.
     pub(crate) needs_standard: bool,
-    /// The edition of all files, which the entry file or its project selects.
-    pub(crate) edition: Edition,
-    /// Whether a directive or a manifest has selected the edition.
-    pub(crate) names_edition: bool,
+    /// The use of the script API, by the index of each file that has any.
+    pub(crate) api_uses: BTreeMap<usize, ApiUse>,
     /// The project of the entry file.
     pub(crate) project: Option<Project>,
     /// The values of `process.env`.
     pub(crate) variables: Variables,
-    /// Whether the semantics version allows more than the released runtime files.
-    pub(crate) has_platform: bool,
-    /// Whether it records the spans that a script creates.
-    pub(crate) records_spans: bool,
-    /// Whether the templates of Handlebars are compiled at deploy time.
-    pub(crate) compiles_templates: bool,
-    /// Whether the scheduler has the operations with which a step resends a request.
-    pub(crate) can_resend_requests: bool,
-    /// Whether the engine implements streams.
-    pub(crate) has_native_streams: bool,
-    /// Whether the engine has the built-in functions for plain URLs and headers.
-    pub(crate) has_fetch_fast_path: bool,
     /// The imports of Node.js modules, by file and specifier. They are resolved with the runtime's files.
     pub(crate) built_ins: Vec<(usize, String)>,
-    /// The files that import `upgrade`, which is no global of any edition.
-    pub(crate) upgrade_importers: Vec<usize>,
     /// The settings of the files whose classes are not compiled by the defaults.
     pub(crate) classes: BTreeMap<usize, ClassSettings>,
     /// For each file that only `import(…)` leads to, the file which that import names. Their errors reject it.
@@ -70,7 +54,7 @@ pub(crate) struct Graph {
     pub(crate) imported_common_js: BTreeSet<usize>,
     /// The index of each runtime file that has been added, by its path.
     pub(crate) runtime_files: BTreeMap<String, usize>,
-    /// The globals of the newer runtime files that the script's own files can name.
+    /// The globals of the runtime files that the script's own files can name.
     pub(crate) globals: BTreeSet<&'static str>,
     /// The globals that the program loses if its reachable code does not name them.
     pub(crate) optional_globals: Vec<&'static str>,
@@ -124,11 +108,8 @@ pub(super) struct Loader<'f> {
     pub(super) diagnostics: Vec<Diagnostic>,
     /// The packages with a reported import. A package that needs Node usually has many such imports.
     reported: BTreeSet<usize>,
-    /// The first import that selects edition 3.
-    workflow_import: Option<Span>,
-    configures_aws: bool,
-    /// The edition directives, each with the index of its file.
-    directives: Vec<(usize, EditionDirective)>,
+    /// The calls of `act` that are not given a tree.
+    api_errors: Vec<Diagnostic>,
     /// The uses of `import(…)` in functions, which are followed last.
     deferred: VecDeque<(usize, Location, ModuleRequest)>,
 }
@@ -154,53 +135,46 @@ impl Graph {
         })?;
         let mut loader = Loader::new(files, limits);
         if let Some(project) = Project::of(entry, files)? {
-            (loader.graph.edition, loader.graph.names_edition) = (project.edition, true);
             loader.graph.variables.clone_from(&project.variables);
             loader.resolver.node_builds.clone_from(&project.node_builds);
-            if project.edition >= Edition::Third {
-                // Its browser build rejects the PKCS #1 keys that GitHub issues.
-                (loader.resolver.node_builds).push("universal-github-app-jwt".to_owned());
-            }
             loader.graph.project = Some(project);
         }
-        loader.configures_aws = files.semantics().configures_aws_clients();
-        loader.graph.has_platform = files.semantics().has_platform();
-        loader.graph.records_spans = files.semantics().records_spans();
-        loader.graph.compiles_templates = files.semantics().compiles_templates();
-        loader.graph.has_native_streams = files.semantics().has_native_streams();
-        loader.graph.has_fetch_fast_path = files.semantics().has_fetch_fast_path();
-        loader.graph.can_resend_requests = files.semantics().resends_requests();
-        loader.resolver.has_platform = loader.graph.has_platform;
+        // Its browser build rejects the PKCS #1 keys that GitHub issues.
+        (loader.resolver.node_builds).push("universal-github-app-jwt".to_owned());
         let location = Location {
             package: None,
             path: entry.to_owned(),
         };
         loader.add(location, text, true);
         loader.follow_all();
-        loader.select_edition();
+        // The other errors of such a script would all follow from these.
+        if !loader.api_errors.is_empty() {
+            return Err(Box::new(Rejected {
+                sources: loader.graph.sources,
+                diagnostics: loader.api_errors,
+            }));
+        }
         let given = files.variables(&loader.graph.declarations());
         add_variables(&mut loader.graph.variables, given);
         if let Some(salt) = files.salt() {
             let values = loader.graph.variables.values_mut();
             values.for_each(|value| *value = vm::placeholder::with_tags(value, &salt));
         }
-        loader.graph.needs_standard |= loader.graph.edition.imports_api();
-        if loader.graph.has_platform {
-            loader.compare_builds();
-        }
+        loader.graph.needs_standard |= loader.graph.api_use().has_workflows();
+        loader.compare_builds();
         Ok((loader.graph, loader.diagnostics))
     }
 
     pub(crate) fn declarations(&self) -> super::files::Declarations {
-        let declared = self
-            .project
-            .as_ref()
-            .map(|it| it.declarations(self.edition));
-        let edition = self.edition;
-        super::files::Declarations {
-            edition,
-            ..declared.unwrap_or_default()
-        }
+        let declared = self.project.as_ref().map(Project::declarations);
+        declared.unwrap_or_default()
+    }
+
+    /// Returns the use of the script API by all files.
+    pub(crate) fn api_use(&self) -> ApiUse {
+        let mut all = ApiUse::default();
+        self.api_uses.values().for_each(|one| all.add(*one));
+        all
     }
 
     /// Adds a generated module, which runs after the files of the runtime and before those of the script.
@@ -213,17 +187,6 @@ impl Graph {
             format: FileFormat::Module,
             origin: FileOrigin::Runtime,
         });
-    }
-
-    /// Returns whether the program's steps follow the rules of `"retries": "requests"`.
-    pub(crate) fn resends_requests(&self) -> bool {
-        let retries = self.project.as_ref().and_then(|project| project.retries);
-        self.edition.records_steps() && retries == Some(super::Retries::Requests)
-    }
-
-    /// Returns whether the program uses the engine's streams, rather than the polyfill.
-    pub(crate) fn uses_native_streams(&self) -> bool {
-        self.has_native_streams && !self.project.as_ref().is_some_and(|it| it.polyfills_streams)
     }
 
     /// Returns whether `Function` works in a file. It throws in the packages that the manifest lists.
@@ -257,22 +220,15 @@ impl<'f> Loader<'f> {
             open: Vec::new(),
             diagnostics: Vec::new(),
             reported: BTreeSet::new(),
-            directives: Vec::new(),
-            workflow_import: None,
-            configures_aws: false,
+            api_errors: Vec::new(),
             deferred: VecDeque::new(),
         }
     }
 
     fn add(&mut self, location: Location, text: String, is_entry: bool) -> usize {
         let mut source = Source::new(self.resolver.name(&location), text);
-        if self.configures_aws {
-            aws::configure(&mut source);
-        }
-        if !is_entry
-            && self.graph.edition.has_workflows()
-            && let Some(stubs) = service_stubs(&source, self.limits)
-        {
+        aws::configure(&mut source);
+        if !is_entry && let Some(stubs) = service_stubs(&source, self.limits) {
             source = Source::new(source.name, stubs);
         }
         let (usage, origin) = match location.package {
@@ -286,13 +242,10 @@ impl<'f> Loader<'f> {
             FileFormat::CommonJs => found.requires,
             FileFormat::Module | FileFormat::Json => found.imports,
         };
-        if self.graph.has_platform {
-            requests.extend(found.dynamic);
-            // Anything else that a package hides is large or needs Node.js, and the package does without it.
-            let works =
-                |it: &str| super::built_ins::is_supported(it) && !super::built_ins::is_missing(it);
-            requests.extend(found.hidden.into_iter().filter(|it| works(&it.specifier)));
-        }
+        requests.extend(found.dynamic);
+        // Anything else that a package hides is large or needs Node.js, and the package does without it.
+        let works = |it: &str| built_ins::is_supported(it) && !built_ins::is_missing(it);
+        requests.extend(found.hidden.into_iter().filter(|it| works(&it.specifier)));
         let kind = FileKind { format, origin };
         let file = self.graph.imports.len();
         let is_own_typescript = location.package.is_none() && source.is_typescript();
@@ -304,20 +257,12 @@ impl<'f> Loader<'f> {
         for request in &mut requests {
             request.span = request.span.shifted(base);
         }
-        if let Some(span) = found
-            .workflow_import
-            .filter(|_| self.workflow_import.is_none())
-        {
-            self.workflow_import = Some(span.shifted(base));
-            (self.graph.edition, self.graph.names_edition) = (Edition::Third, true);
+        if found.api != ApiUse::default() {
+            self.graph.api_uses.insert(file, found.api);
         }
-        if found.imports_upgrade {
-            self.graph.upgrade_importers.push(file);
-            self.graph.needs_standard = true;
-        }
-        for mut directive in found.editions {
-            directive.span = directive.span.shifted(base);
-            self.directives.push((file, directive));
+        for mut error in found.api_errors {
+            error.each_span(|span| *span = span.shifted(base));
+            self.api_errors.push(error);
         }
         if is_own_typescript {
             self.apply_config(file, &location, &mut requests, found.has_decorators);
@@ -359,37 +304,7 @@ impl<'f> Loader<'f> {
         }
     }
 
-    /// Applies the first directive of the entry file, and reports the directives that contradict the result.
-    fn select_edition(&mut self) {
-        for (at, (file, directive)) in self.directives.iter().enumerate() {
-            match directive.edition() {
-                Err(error) => self.diagnostics.push(*error),
-                Ok(edition) if (at, *file) == (0, 0) && self.workflow_import.is_none() => {
-                    (self.graph.edition, self.graph.names_edition) = (edition, true);
-                }
-                Ok(edition) if edition == self.graph.edition => {}
-                Ok(_) if let Some(import) = self.workflow_import => {
-                    let message = "a program that imports `workflow` or `actor` has edition 3";
-                    let error = Diagnostic::error(codes::BAD_EDITION, directive.span, message);
-                    let hint = "remove the directive, and keep the workers that use `act` in another entry file";
-                    self.diagnostics
-                        .push(error.with_related(import, "imported here").with_hint(hint));
-                }
-                Ok(edition) => {
-                    let (named, used) = (edition.number(), self.graph.edition.number());
-                    let message = format!(
-                        "this file names edition {named}, but the program has edition {used}"
-                    );
-                    let hint = "a program has the edition of its entry file; name the same edition in both, or deploy \
-                                this file separately and address its workers by name";
-                    let error = Diagnostic::error(codes::BAD_EDITION, directive.span, message);
-                    self.diagnostics.push(error.with_hint(hint));
-                }
-            }
-        }
-    }
-
-    /// Applies `tsconfig.json` to a file. Edition 1 ignored it, so there it affects only what could not run before.
+    /// Applies `tsconfig.json` to a file.
     fn apply_config(
         &mut self,
         file: usize,
@@ -398,11 +313,8 @@ impl<'f> Loader<'f> {
         has_decorators: bool,
     ) {
         let config = self.resolver.config(location);
-        let directive = self.directives.first().filter(|(file, _)| *file == 0);
-        let named = directive.and_then(|(_, directive)| directive.edition().ok());
-        let is_first = named.unwrap_or(self.graph.edition) == Edition::First;
         let classes = config.classes();
-        if classes != ClassSettings::default() && (has_decorators || !is_first) {
+        if classes != ClassSettings::default() {
             self.graph.classes.insert(file, classes);
         }
         if config.keeps_imports() {
@@ -410,9 +322,7 @@ impl<'f> Loader<'f> {
                 .iter_mut()
                 .for_each(|request| request.is_only_type = false);
         } else if !(has_decorators && classes.emits_metadata) {
-            requests.retain(|request| {
-                !request.is_only_type || is_first && request.specifier.starts_with('.')
-            });
+            requests.retain(|request| !request.is_only_type);
         }
     }
 
@@ -472,9 +382,8 @@ impl<'f> Loader<'f> {
     /// Resolves an import, and opens its file if that is new.
     pub(super) fn add_import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
         // A package often imports a module for code that a worker never runs. Using it throws.
-        let is_provided = self.graph.has_platform
-            && (from.package.is_some() && !request.is_optional
-                || built_ins::is_supported(&request.specifier));
+        let is_provided = from.package.is_some() && !request.is_optional
+            || built_ins::is_supported(&request.specifier);
         match self.load(from, request) {
             Ok(Some(target)) => {
                 self.graph.imports[file].insert(request.specifier.clone(), target);
@@ -531,12 +440,7 @@ impl<'f> Loader<'f> {
             reason,
             Unresolved::File(..) | Unresolved::Outside | Unresolved::NotScript
         );
-        let is_too_new =
-            matches!(reason, Unresolved::NodeModule) && built_ins::is_supported(&request.specifier);
         let mut diagnostic = errors::unresolved(request, reason, from, &self.resolver);
-        if is_too_new {
-            diagnostic = diagnostic.with_hint("importing it needs semantics version 5");
-        }
         if from.package.is_some() || (is_about_package && self.open.len() > 1) {
             let files = self.open.iter();
             let chain: Vec<String> = files

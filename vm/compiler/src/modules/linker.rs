@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use vm::Edition;
 use vm::limits::BuildLimits;
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
@@ -30,9 +29,7 @@ pub struct LinkedFile {
 impl<'f> Linker<'f> {
     /// Creates a linker that has loaded nothing.
     pub fn new(files: &'f dyn Files, limits: &'f BuildLimits) -> Linker<'f> {
-        let mut loader = Loader::new(files, limits);
-        (loader.graph.has_platform, loader.graph.edition) = (true, Edition::Second);
-        Linker(loader)
+        Linker(Loader::new(files, limits))
     }
 
     /// Resolves an `import` in the file at the path `from`. Returns the path of an ES module or JSON file outside any

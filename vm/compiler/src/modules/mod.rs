@@ -13,6 +13,7 @@ mod manifest;
 mod path;
 mod project;
 mod resolve;
+mod retired_fields;
 mod service_stubs;
 mod sizes;
 #[cfg(test)]
@@ -33,14 +34,14 @@ pub(crate) use graph::{FileKind, Graph, NodeBuild, with_relative_names};
 pub use linker::{LinkedFile, Linker};
 pub(crate) use path::Package;
 pub use path::{normalize, package_name};
-pub use project::{MANIFEST, Process, Project, Retries, add_variables};
+pub use project::{MANIFEST, Process, Project, add_variables};
 pub(crate) use resolve::{imported_built_ins, is_empty};
 pub(crate) use service_stubs::HEADER as SERVICE_STUBS_HEADER;
 pub use service_stubs::service_stubs;
 pub(crate) use sizes::PackageSizes;
 pub(crate) use tsconfig::ClassSettings;
 
-/// The error message for a program that never calls `act`.
+/// The error message for a program that defines no worker.
 pub(crate) const NO_WORKER: &str = "the module does not define a worker";
 
 /// A failed compilation: the diagnostics and the files that they refer to.
@@ -105,9 +106,6 @@ pub fn gather(
         for (name, value) in files.variables(&graph.declarations()) {
             set.variables.entry(name).or_insert(value);
         }
-        set.edition = set
-            .edition
-            .max(graph.names_edition.then_some(graph.edition));
     }
     Ok(recorder.set.into_inner())
 }

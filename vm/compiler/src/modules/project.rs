@@ -1,4 +1,4 @@
-//! The project manifest, which gives the scripts in and below its directory an edition and variables.
+//! The project manifest, which gives the scripts in and below its directory their variables and settings.
 //!
 //! The compiler reads it through `Files` like any import, so every caller that can compile a script also applies its
 //! manifest, and a deploy uploads it with the other files.
@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
-use vm::{Edition, codes};
 
 use super::files::{Declarations, FileError, Files, Required, Variables};
-use super::{Rejected, path};
+use super::{Rejected, path, retired_fields};
 
 /// The file name of the manifest.
 pub const MANIFEST: &str = "troupe.project.json";
@@ -68,17 +68,11 @@ impl Variable {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "an object")]
+#[serde(expecting = "an object")]
 struct Manifest {
     #[serde(rename = "$schema")]
     _schema: Option<IgnoredAny>,
     name: Option<String>,
-    edition: u32,
-    retries: Option<Retries>,
-    renames: Option<Renames>,
-    #[serde(rename = "changedRequests")]
-    changed_requests: Option<ChangedRequests>,
-    streams: Option<Streams>,
     #[serde(default)]
     entries: Vec<String>,
     #[serde(default)]
@@ -95,41 +89,23 @@ struct Manifest {
     processes: BTreeMap<String, Process>,
     #[serde(default)]
     webhooks: BTreeMap<String, serde_json::Value>,
+    /// The retired and the unknown fields.
+    #[serde(flatten)]
+    others: BTreeMap<String, serde_json::Value>,
 }
 
-/// The behaviour of a deploy if a worker may have been renamed without `formerNames`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Renames {
-    Explicit,
-    Warn,
-}
-
-/// The behaviour of a migration if a run has sent a request that the new code would send with other contents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum ChangedRequests {
-    Confirm,
-    Warn,
-}
-
-/// The implementation of the Streams standard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Streams {
-    Native,
-    Polyfill,
-}
-
-/// The unit that a step repeats after a transient failure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Retries {
-    /// The failed request is resent while the step's function waits.
-    Requests,
-    /// The step's function runs again. This applies if the manifest does not choose.
-    Functions,
-}
+/// The fields of [`Manifest`], for the error about an unknown one.
+const FIELDS: [&str; 9] = [
+    "name",
+    "entries",
+    "variables",
+    "environments",
+    "locales",
+    "nodeBuilds",
+    "noCodeGeneration",
+    "processes",
+    "webhooks",
+];
 
 /// A shell command that `troupe dev` runs beside its node.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -164,16 +140,6 @@ pub struct Project {
     pub directory: String,
     /// The name under which a cluster tracks the project's workers.
     pub name: Option<String>,
-    /// The edition of entry files that have no directive.
-    pub edition: Edition,
-    /// The retry rules of workflows and actors, if the manifest chooses them.
-    pub retries: Option<Retries>,
-    /// Whether a deploy is refused if a worker may have been renamed without `formerNames`.
-    pub has_explicit_renames: bool,
-    /// Whether a migration needs `--accept requests` if a past request of a run has changed.
-    pub confirms_changed_requests: bool,
-    /// Whether programs keep the streams of earlier releases, so that instances which hold one can move to them.
-    pub polyfills_streams: bool,
     /// The entry files, relative to the directory. A file name can contain one `*`.
     pub entries: Vec<String>,
     /// The variables of the selected environment.
@@ -211,11 +177,18 @@ impl Project {
                 }
             };
             let text = text.trim_start_matches('\u{feff}');
-            let project = parse(&name, text)?.select(directory, files.environment());
-            return project.map(Some).map_err(|(field, message)| {
+            let error = |field: &str, message: String| {
                 let offset = text.find(&format!("\"{field}\"")).unwrap_or(0);
                 rejected(&name, text, offset, message)
-            });
+            };
+            let manifest = parse(&name, text)?;
+            for (field, value) in &manifest.others {
+                let checked = retired_fields::check(field, value);
+                let checked = checked.unwrap_or_else(|| Err(unknown_field(field)));
+                checked.map_err(|message| error(field, message))?;
+            }
+            let project = manifest.select(directory, files.environment());
+            return (project.map(Some)).map_err(|(field, message)| error(field, message));
         }
         let Some(environment) = files.environment() else {
             return Ok(None);
@@ -226,11 +199,10 @@ impl Project {
         Err(rejected(file, "", 0, message))
     }
 
-    /// Returns what it declares for a program of an edition.
+    /// Returns what it declares for its programs.
     #[must_use]
-    pub fn declarations(&self, edition: Edition) -> Declarations {
+    pub fn declarations(&self) -> Declarations {
         Declarations {
-            edition,
             values: self.variables.clone(),
             required: self.required.clone(),
         }
@@ -278,14 +250,17 @@ fn parse(name: &str, text: &str) -> Result<Manifest, Box<Rejected>> {
             .split_inclusive('\n')
             .take(error.line().saturating_sub(1));
         let offset = before.map(str::len).sum::<usize>() + error.column().saturating_sub(1);
-        let message = error
-            .to_string()
-            .replace("expected u32", "expected a number such as 2");
+        let message = error.to_string();
         let problem = message
             .rsplit_once(" at line ")
             .map_or(&*message, |(problem, _)| problem);
         rejected(name, text, offset, format!("invalid manifest: {problem}"))
     })
+}
+
+fn unknown_field(field: &str) -> String {
+    let fields = FIELDS.join("`, `");
+    format!("invalid manifest: unknown field `{field}`, expected one of `{fields}`")
 }
 
 impl Manifest {
@@ -295,10 +270,6 @@ impl Manifest {
         directory: &str,
         environment: Option<&str>,
     ) -> Result<Project, (&'static str, String)> {
-        let edition = Edition::from_number(self.edition).ok_or_else(|| {
-            let (named, latest) = (self.edition, Edition::LATEST.number());
-            ("edition", format!("unknown edition {named}; this version of Troupe supports editions 1 to {latest}"))
-        })?;
         let environments: Vec<String> = self.environments.keys().cloned().collect();
         let mut names = self.name.iter().chain(&environments);
         if names.any(|name| name.is_empty() || name.len() > NAME_BYTES_MAX) {
@@ -328,11 +299,6 @@ impl Manifest {
         Ok(Project {
             directory: directory.to_owned(),
             name: self.name,
-            edition,
-            retries: self.retries,
-            has_explicit_renames: self.renames == Some(Renames::Explicit),
-            confirms_changed_requests: self.changed_requests == Some(ChangedRequests::Confirm),
-            polyfills_streams: self.streams == Some(Streams::Polyfill),
             entries: self.entries,
             required: (self.variables.iter())
                 .filter_map(|(name, variable)| Some((name.clone(), variable.required()?)))

@@ -94,8 +94,6 @@ pub(super) struct Resolver<'f> {
     pub(super) files: &'f dyn Files,
     /// The packages whose `browser` field and conditions do not apply.
     pub(super) node_builds: Vec<String>,
-    /// Whether the modules of Node.js are available, so that a package's Node.js build can run.
-    pub(super) has_platform: bool,
     limits: &'f BuildLimits,
     packages: Vec<Package>,
     texts: BTreeMap<Location, Result<Rc<str>, FileError>>,
@@ -108,7 +106,6 @@ impl<'f> Resolver<'f> {
         Resolver {
             files,
             node_builds: Vec::new(),
-            has_platform: false,
             limits,
             packages: Vec::new(),
             texts: BTreeMap::new(),
@@ -322,7 +319,7 @@ impl<'f> Resolver<'f> {
             packages.push(Package { directory, name });
             packages.len() - 1
         });
-        if known.is_none() && self.has_platform {
+        if known.is_none() {
             self.keep_async_context(index);
         }
         Ok(Location {

@@ -123,9 +123,6 @@ impl<'p> Program<'p> {
 pub(super) fn list_in_manifest(graph: &Graph, field: &str, item: &str) -> String {
     match graph.project {
         Some(_) => format!("add \"{item}\" to `{field}` in `{MANIFEST}`"),
-        None => format!(
-            "create `{MANIFEST}` with `{{ \"edition\": {}, \"{field}\": [\"{item}\"] }}`",
-            graph.edition.number()
-        ),
+        None => format!("create `{MANIFEST}` with `{{ \"{field}\": [\"{item}\"] }}`"),
     }
 }

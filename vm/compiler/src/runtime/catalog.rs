@@ -5,13 +5,9 @@
 //! | `// @globals A B` | the program mentions one of these globals, which the file defines |
 //! | `// @node-globals A B` | the same, but a mere test for the global counts only if the program imports a module of Node.js |
 //! | `// @triggers X Y` | the program has one of these forms, which `mentions` lists; `X+Y` needs both, and `X\|Y` either |
-//! | `// @later-triggers X Y` | the same, but not in edition 1 |
-//! | `// @replaces url.ts` | not a condition: in edition 1, the globals of that released file do not count for `@globals` |
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
-
-use super::released;
 
 /// The conditions of one file.
 #[derive(Default)]
@@ -20,8 +16,6 @@ pub(super) struct Entry {
     globals: Vec<&'static str>,
     node_globals: Vec<&'static str>,
     triggers: Vec<&'static str>,
-    later_triggers: Vec<&'static str>,
-    replaced: Vec<&'static str>,
 }
 
 pub(super) static CATALOG: LazyLock<Vec<Entry>> = LazyLock::new(|| {
@@ -33,11 +27,9 @@ pub(super) static CATALOG: LazyLock<Vec<Entry>> = LazyLock::new(|| {
 
 /// The identifiers that occur in any condition. A program's other names need not be recorded.
 pub(super) static WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
-    let forms = CATALOG.iter().flat_map(|entry| {
-        entry
-            .all_globals()
-            .chain(entry.triggers.iter().chain(&entry.later_triggers).copied())
-    });
+    let forms = CATALOG
+        .iter()
+        .flat_map(|entry| entry.all_globals().chain(entry.triggers.iter().copied()));
     forms
         .flat_map(|form| form.split(['.', '/', '(', ')', '[', ']', '+', '|']))
         .filter(|word| word.starts_with(|first: char| first.is_alphabetic() || first == '_'))
@@ -63,8 +55,6 @@ impl Entry {
                 Some("@globals") => entry.globals.extend(words),
                 Some("@node-globals") => entry.node_globals.extend(words),
                 Some("@triggers") => entry.triggers.extend(words),
-                Some("@later-triggers") => entry.later_triggers.extend(words),
-                Some("@replaces") => entry.replaced.extend(words),
                 _ => {}
             }
         }
@@ -75,26 +65,12 @@ impl Entry {
         self.globals.iter().chain(&self.node_globals).copied()
     }
 
-    pub(super) fn replaces(&self, path: &str) -> bool {
-        self.replaced.contains(&path)
-    }
-
-    pub(super) fn is_used(
-        &self,
-        forms: &impl Forms,
-        is_first_edition: bool,
-        uses_node: bool,
-    ) -> bool {
-        let is_released = |name: &str| {
-            is_first_edition
-                && (self.replaced.iter()).any(|path| released::file_defines(path, name))
-        };
+    pub(super) fn is_used(&self, forms: &impl Forms, uses_node: bool) -> bool {
         let has_any = |choices: &str| choices.split('|').any(|form| forms.has(form));
         let holds = |trigger: &&str| trigger.split('+').all(has_any);
-        (self.globals.iter()).any(|name| forms.has(name) && !is_released(name))
+        (self.globals.iter()).any(|name| forms.has(name))
             || (self.node_globals.iter())
                 .any(|name| forms.requires(name) || uses_node && forms.has(name))
             || self.triggers.iter().any(holds)
-            || !is_first_edition && self.later_triggers.iter().any(holds)
     }
 }

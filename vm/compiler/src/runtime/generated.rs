@@ -16,21 +16,17 @@ const STREAM_FORMS: [&str; 5] = [
     ".tee",
 ];
 
+/// The file from which a node learns that a program has the safe rules.
+pub(super) const RULES: &str = "retries.cjs";
+
 /// Returns the text of the generated file at a path, if there is one.
 pub(super) fn text(path: &str, graph: &Graph, mentions: &Mentions) -> Option<String> {
     let exports = match path {
-        "settings.cjs" => json!({
-            "edition": graph.edition.number(),
-            "usesStreams": STREAM_FORMS.iter().any(|form| mentions.has(form)),
-            "usesNode": !graph.built_ins.is_empty(),
-        })
-        .to_string(),
-        // A change to `settings.cjs` would make a migration reset the state of all files that import it.
-        "retries.cjs" => json!({
-            "resendsRequests": graph.resends_requests(),
-            "canRecall": graph.can_resend_requests,
-        })
-        .to_string(),
+        "settings.cjs" => {
+            let uses_streams = STREAM_FORMS.iter().any(|form| mentions.has(form));
+            vm::stored::settings_exports(uses_streams, !graph.built_ins.is_empty())
+        }
+        RULES => vm::stored::SAFE_RULES_EXPORTS.to_owned(),
         handlebars::PATH => handlebars::EXPORTS.to_owned(),
         "locales.cjs" => mentions.tags.to_source(),
         // As CommonJS, a module of Node.js can be a function, and any name can be imported from it.

@@ -1,8 +1,8 @@
 //! Completes the files of a [`Linker`] with the runtime files that they need, for the engine that runs tests.
 
 use vm::limits::BuildLimits;
+use vm::source::RUNTIME_PREFIX;
 
-use super::released;
 use crate::modules::{FileFormat, LinkedFile, Linker, Rejected};
 
 /// The files for another JavaScript engine.
@@ -13,6 +13,12 @@ pub struct LinkedFiles {
     /// The names of the runtime's ES modules, in the order in which they must run before any other file. They use the
     /// globals `runtime` and `native`, which `runtime.d.ts` and `natives.d.ts` describe.
     pub prelude: Vec<String>,
+}
+
+/// Returns whether the source with this name implements the script API, which needs a running worker.
+fn is_script_api(name: &str) -> bool {
+    let path = name.strip_prefix(RUNTIME_PREFIX);
+    path.is_some_and(|path| path.starts_with("api/") || path == super::TASKS)
 }
 
 /// Adds the web APIs and the modules of Node.js that a linker's files mention, and returns all files.
@@ -33,8 +39,7 @@ pub fn link(linker: Linker<'_>, limits: &BuildLimits) -> Result<LinkedFiles, Box
     let prelude = graph.order[..graph.runtime_files.len()]
         .iter()
         .filter(|file| {
-            graph.kinds[**file].format == FileFormat::Module
-                && !released::is_script_api(names[**file])
+            graph.kinds[**file].format == FileFormat::Module && !is_script_api(names[**file])
         });
     let prelude = prelude.map(|file| names[*file].clone()).collect();
     let link = |(specifier, file): (String, usize)| (specifier, names[file].clone());

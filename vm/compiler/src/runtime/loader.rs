@@ -9,16 +9,9 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{RUNTIME_PREFIX, Source, Span};
 
 use super::mentions::Mentions;
-use super::{generated, released};
+use super::{TASKS, TASKS_TEXT, generated};
 use crate::modules::{FileFormat, FileKind, Graph, normalize};
 use crate::syntax::requests;
-
-/// The classes of streams, and the polyfill that replaces them.
-const NATIVE_STREAMS: &str = "web/streams/index.ts";
-const POLYFILLED_STREAMS: &str = "web/streams/polyfill.ts";
-/// The built-in functions for plain requests, and the file that does without them.
-const FETCH_FAST_PATH: &str = "web/fetch/fast-path.ts";
-const NO_FETCH_FAST_PATH: &str = "web/fetch/no-fast-path.ts";
 
 pub(super) struct Loader<'g> {
     graph: &'g mut Graph,
@@ -50,8 +43,8 @@ impl<'g> Loader<'g> {
         }
         let library = path.strip_prefix("libraries/");
         let own = || {
-            let mut sources = runtime_files::SOURCES.iter();
-            released::text(path).or_else(|| Some(sources.find(|(known, _)| *known == path)?.1))
+            let mut sources = runtime_files::SOURCES.iter().chain(&[(TASKS, TASKS_TEXT)]);
+            Some(sources.find(|(known, _)| *known == path)?.1)
         };
         let text = match library {
             Some(name) => runtime_files::library(name),
@@ -67,10 +60,7 @@ impl<'g> Loader<'g> {
             return None;
         };
         let source = Source::new(format!("{RUNTIME_PREFIX}{path}"), text);
-        let found = released::text(path)
-            .is_none()
-            .then(|| requests(&source, self.limits));
-        let found = found.unwrap_or_default();
+        let found = requests(&source, self.limits);
         let file = self.graph.sources.len();
         self.graph.sources.add(source);
         self.graph.imports.push(BTreeMap::new());
@@ -103,12 +93,7 @@ impl<'g> Loader<'g> {
             None if specifier.starts_with('.') => normalize(&format!("{path}/../{specifier}")),
             None => format!("node:{specifier}.cjs"),
         };
-        let target = match target.as_str() {
-            NATIVE_STREAMS if !self.graph.uses_native_streams() => POLYFILLED_STREAMS,
-            FETCH_FAST_PATH if !self.graph.has_fetch_fast_path => NO_FETCH_FAST_PATH,
-            other => other,
-        };
-        self.redirect(file, specifier, target);
+        self.redirect(file, specifier, &target);
     }
 
     /// Makes an import of a file lead to the runtime's file at `path`.

@@ -28,18 +28,6 @@ use super::scanner::{self, Findings};
 use crate::modules::{FileFormat, Graph};
 use crate::syntax::parse_leniently;
 
-/// The capitalised globals that were never addresses, because the compiler rejected them.
-const FORMERLY_REJECTED: [&str; 8] = [
-    "AsyncIterator",
-    "Buffer",
-    "Event",
-    "EventSource",
-    "EventTarget",
-    "Float16Array",
-    "Intl",
-    "Iterator",
-];
-
 #[derive(Default)]
 pub(super) struct Mentions {
     all: Findings,
@@ -102,12 +90,5 @@ impl Mentions {
     /// Returns whether the program may assemble this name from parts, so that it occurs in no constant.
     pub(super) fn is_assembled(&self, name: &str) -> bool {
         self.all.assembled.contains(name)
-    }
-
-    /// Returns whether a script of edition 1 may mean a worker by the name of a newer global.
-    pub(super) fn may_be_address(&self, name: &str) -> bool {
-        name.starts_with(char::is_uppercase)
-            && !FORMERLY_REJECTED.contains(&name)
-            && !self.all.classes.contains(name)
     }
 }

@@ -46,8 +46,6 @@ pub(super) struct Findings {
     declared: BTreeSet<&'static str>,
     /// The names that a computed string can spell.
     pub(super) assembled: BTreeSet<&'static str>,
-    /// The names that the script's own files use as classes.
-    pub(super) classes: BTreeSet<String>,
     proxies: Proxies,
     /// The methods that a file calls without arguments or a test. In the script's own files, each has the name from which
     /// its receiver comes.
@@ -298,12 +296,6 @@ impl<'a> Scanner<'_, 'a> {
         }
     }
 
-    fn class(&mut self, expression: &Expression<'a>) {
-        if let Some(name) = name_of(expression).filter(|_| self.is_own) {
-            self.findings.classes.insert(name.to_owned());
-        }
-    }
-
     fn call(&mut self, callee: &Expression<'a>, arguments: &[Argument<'a>], is_optional: bool) {
         let has_spread = arguments.iter().any(Argument::is_spread);
         let count = if has_spread {
@@ -316,7 +308,6 @@ impl<'a> Scanner<'_, 'a> {
         }
         let mut function = callee;
         if let Some(member) = callee.get_member_expr() {
-            self.class(member.object());
             if matches!(member.static_property_name(), Some("apply" | "call")) {
                 function = member.object();
             }
@@ -381,7 +372,6 @@ impl<'a> Scanner<'_, 'a> {
 
     fn binary(&mut self, binary: &BinaryExpression<'a>) {
         match binary.operator {
-            BinaryOperator::Instanceof => self.class(&binary.right),
             BinaryOperator::Addition => {
                 // A name has at most three parts, which keeps the scan of a long sum linear.
                 let first = match &binary.left {
@@ -505,7 +495,6 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
             }
             AstKind::CallExpression(it) => self.call(&it.callee, &it.arguments, it.optional),
             AstKind::NewExpression(it) => {
-                self.class(&it.callee);
                 self.call(&it.callee, &it.arguments, false);
             }
             AstKind::UnaryExpression(it) => self.unary(it.operator, &it.argument),
@@ -513,10 +502,6 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
             AstKind::IfStatement(it) => self.note(&it.test, Usage::Tested),
             AstKind::ConditionalExpression(it) => self.note(&it.test, Usage::Tested),
             AstKind::LogicalExpression(it) => self.note(&it.left, Usage::Tested),
-            AstKind::Class(it) => it
-                .heritage_expression()
-                .into_iter()
-                .for_each(|parent| self.class(parent)),
             AstKind::ObjectProperty(it) => self.key(&it.key),
             AstKind::MethodDefinition(it) => self.key(&it.key),
             AstKind::TSMethodSignature(it) => self.key(&it.key),

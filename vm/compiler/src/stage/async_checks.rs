@@ -25,7 +25,6 @@ pub(super) fn outline_workers<'p>(
             body: tasks.and_then(|_| function_span(machine, &spec.factory)),
             handlers: tasks.and_then(|tasks| Some(tasks.class.as_ref()?.handlers.clone())),
             is_daemon: spec.options.daemon,
-            is_keyed: spec.key.is_some(),
             is_exported: spec.exported,
         }
     });
@@ -45,7 +44,6 @@ pub(super) fn check<T>(
     } else {
         Findings::default()
     };
-    stage.has_retries.set(findings.has_retries);
     let is_lint = |found: &Diagnostic| found.severity == Severity::Warning;
     let (lints, mut errors): (Vec<_>, Vec<_>) = findings.diagnostics.into_iter().partition(is_lint);
     stage.lints.borrow_mut().extend(lints);

@@ -18,7 +18,7 @@ use super::tables::{Action, AddressSpec, Kind, OperandSpec, RefSpec, WaitSpec, h
 use super::{Stage, current_span, timers};
 use crate::trees::UnmatchedPolicy;
 
-/// Describes a function of the scheduler in the terms of edition 3, whose API calls some of them internally.
+/// Describes a function of the scheduler in the terms of the API, which calls some of them internally.
 fn public_name(name: &Text) -> String {
     match name.to_string().as_str() {
         "address" | "beginFrame" => "this function".to_owned(),
@@ -26,10 +26,14 @@ fn public_name(name: &Text) -> String {
     }
 }
 
+fn literals<'p>(machine: &mut Machine<'p>, values: &[Value<'p>]) -> Result<Vec<Value<'p>>, Trap> {
+    values.iter().map(|it| machine.to_literal(*it)).collect()
+}
+
 impl<'p> Stage<'_, 'p> {
     /// Returns the error for a value that only a running worker has. `source` is the call that produces it.
     fn missing_at_deploy(&self, value: &str, source: &str) -> Trap {
-        let remedy = if self.edition.has_workflows() {
+        let remedy = if !self.has_trees {
             "use it in a workflow or a method".to_owned()
         } else {
             format!("use it inside a worker, or in a tree with `withState(() => {source}, …)`")
@@ -40,20 +44,24 @@ impl<'p> Stage<'_, 'p> {
         )
     }
 
-    /// Returns the error for a function that only a running async worker can call.
+    /// Returns the error for a function that only a running workflow or actor can call.
     fn unavailable(&self, machine: &Machine<'p>, name: &Text) -> Trap {
-        let error = |message: String| {
-            vm::Diagnostic::error(codes::STAGE, timers::own_span(machine), message)
-        };
-        Trap::rejected(if self.edition.has_workflows() {
-            error(format!("{} cannot be used at the top level, which runs at deploy time", public_name(name)))
-                .with_hint("call it in a workflow or in a method of an actor; for recurring work, use a schedule")
+        let function = public_name(name);
+        let hint = "call it in a workflow or in a method of an actor";
+        let (message, hint) = if self.sealed.get() {
+            let hint = match misuse::tree_counterpart(&name.to_string()) {
+                Some(command) => format!("{hint}; a command tree uses `{command}`"),
+                None => hint.to_owned(),
+            };
+            (format!("{function} cannot be used in a command tree"), hint)
         } else {
-            error(format!(
-                "`{name}` cannot be used at deployment or in a command tree"
-            ))
-            .with_hint(misuse::async_only_hint(&name.to_string()))
-        })
+            (
+                format!("{function} cannot be used at the top level, which runs at deploy time"),
+                format!("{hint}; for recurring work, use a schedule"),
+            )
+        };
+        let error = vm::Diagnostic::error(codes::STAGE, timers::own_span(machine), message);
+        Trap::rejected(error.with_hint(hint))
     }
 
     /// Records a failed API call and returns a placeholder, so that the following code is checked too. Fatal errors are
@@ -110,6 +118,10 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
                 return timers::set(machine);
             }
             "clearTimeout" | "clearInterval" => return Ok(Value::Undefined),
+            "defineWorker" => {
+                let (span, values) = (current_span(machine), literals(machine, arguments)?);
+                return commands::define_worker(self, machine, &values, span);
+            }
             _ => {}
         }
         if !AMBIENT.iter().any(|known| *name == **known) {
@@ -134,11 +146,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
         let span = current_span(machine);
-        let arguments = arguments
-            .iter()
-            .map(|argument| machine.to_literal(*argument))
-            .collect::<Result<Vec<_>, _>>()?;
-        let arguments = &arguments[..];
+        let arguments = &literals(machine, arguments)?[..];
         let index = callee.index() as usize;
         match Kind::of(callee) {
             Some(Kind::Function) => {
@@ -194,7 +202,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         match Kind::of(value)? {
             Kind::Worker => {
                 let worker = tables.workers.get(index)?;
-                // An async worker needs the address of an unexported worker to spawn it.
+                // A workflow needs the address of an unexported worker to spawn it.
                 (worker.exported || self.is_standard)
                     .then(|| Data::from(Address::bare(worker.name.clone())))
             }

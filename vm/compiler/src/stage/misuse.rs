@@ -227,19 +227,16 @@ fn operand_name(text: &str) -> Option<&str> {
     (is_word && !is_function && !is_parameter).then_some(name)
 }
 
-/// Returns the hint for a function that only async code can call, with its counterpart in a command tree.
-pub(super) fn async_only_hint(name: &str) -> String {
-    let hint = "call it inside an async worker: `act(async self => …)`";
-    let command = match name {
+/// Returns the command that a tree uses in place of a function of workflows and actors.
+pub(super) fn tree_counterpart(name: &str) -> Option<&'static str> {
+    Some(match name {
         "sleep" | "setTimeout" => "delay",
         "setInterval" => "whileLoop",
-        "receive" => "waitFor",
         "until" => "whenState",
         "state" => "withState",
-        "remote" => "call",
-        _ => return hint.to_owned(),
-    };
-    format!("{hint}; a command tree uses `{command}`")
+        "remote" | "service" => "call",
+        _ => return None,
+    })
 }
 
 #[cfg(test)]

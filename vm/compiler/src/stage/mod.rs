@@ -24,7 +24,6 @@ mod workers;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
-use vm::Semantics;
 use vm::bytecode::standard::FileOrigin;
 use vm::codes;
 use vm::data::Data;
@@ -64,10 +63,6 @@ pub struct Compiled {
     pub sources: Sources,
     /// The project of the entry file.
     pub project: Option<Project>,
-    /// Whether a directive or a manifest has selected the edition.
-    pub names_edition: bool,
-    /// Whether its own files have steps or requests to which the `retries` of a manifest apply.
-    pub has_retries: bool,
 }
 
 /// The build stage of one module.
@@ -80,29 +75,27 @@ struct Stage<'s, 'p> {
     /// Set once the module has been evaluated. No workers can be added after that.
     sealed: Cell<bool>,
     is_standard: bool,
-    edition: vm::Edition,
+    has_trees: bool,
     /// The workers of a standard program, once they have their names.
     outlines: RefCell<Vec<lints::tasks::Worker>>,
-    has_retries: Cell<bool>,
     randomness: &'s Randomness,
 }
 
 impl<'s, 'p> Stage<'s, 'p> {
-    fn new(code: &'s vm::bytecode::Code, randomness: &'s Randomness) -> Stage<'s, 'p> {
+    fn new(
+        graph: &Graph,
+        code: &'s vm::bytecode::Code,
+        randomness: &'s Randomness,
+    ) -> Stage<'s, 'p> {
         Stage {
             sources: &code.sources,
             is_standard: code.standard.is_some(),
-            edition: code
-                .standard
-                .as_ref()
-                .map(|it| it.edition)
-                .unwrap_or_default(),
+            has_trees: graph.api_use().has_trees(),
             tables: RefCell::new(Tables::default()),
             lints: RefCell::new(Vec::new()),
             errors: RefCell::new(BuildErrors::default()),
             sealed: Cell::new(false),
             outlines: RefCell::default(),
-            has_retries: Cell::new(false),
             randomness,
         }
     }
@@ -134,7 +127,7 @@ fn current_span<'p>(machine: &Machine<'p>) -> Span {
         return focus;
     }
     let frames = machine.call_sites();
-    // `workflow` and `actor` call `act` on behalf of the script.
+    // The API calls the build stage on behalf of the script.
     let is_outside_api = |(function, _): &&(vm::data::FunctionIndex, u32)| {
         let file = machine
             .code
@@ -166,9 +159,7 @@ pub fn compile_files(
     limits: &BuildLimits,
 ) -> Result<Compiled, Box<Rejected>> {
     compile_once(entry, files, limits, false).or_else(|rejected| {
-        if files.semantics().fires_module_timers()
-            && rejected.diagnostics.iter().any(timers::needs_runtime)
-        {
+        if rejected.diagnostics.iter().any(timers::needs_runtime) {
             compile_once(entry, files, limits, true)
         } else {
             Err(rejected)
@@ -208,17 +199,16 @@ fn compile_once(
             limits.program_bytes *= PACKAGE_PROGRAM_FACTOR;
         }
         crate::variables::add_to(&mut graph);
-        crate::migration_rules::add_to(&mut graph);
         compile_graph(
             &graph,
             import_errors,
-            &names::ScriptApi(vm::builtins::standard::api_names(graph.edition)),
+            &names::ScriptApi::of(graph.api_use()),
             &limits,
             true,
         )
     });
     module
-        .and_then(|module| build(&graph, module, &limits, files.semantics()))
+        .and_then(|module| build(&graph, module, &limits))
         .map_err(|mut diagnostics| {
             portability::explain_errors(&mut diagnostics, &graph, &limits);
             fixes::attach(&mut diagnostics, &graph.sources);
@@ -233,7 +223,6 @@ fn build(
     graph: &Graph,
     mut module: Module,
     limits: &BuildLimits,
-    semantics: Semantics,
 ) -> Result<Compiled, Vec<Diagnostic>> {
     let sources = module.code.sources.clone();
     if module.code.standard.is_some() {
@@ -241,10 +230,9 @@ fn build(
         module.code.sources = with_relative_names(module.code.sources);
     }
     let (memory, randomness) = (Memory::default(), Randomness::default());
-    let stage = Stage::new(&module.code, &randomness);
+    let stage = Stage::new(graph, &module.code, &randomness);
     let evaluated = evaluate(graph, &module, &stage, limits, &memory);
     let (built, names_used) = async_checks::check(graph, &module, &stage, evaluated)?;
-    let has_retries = stage.has_retries.get();
     let mut lints = stage.lints.take();
     lints.extend(unused_commands(&stage.tables.borrow()));
     lints.extend(portability_lints(
@@ -276,23 +264,17 @@ fn build(
         workers,
         names_used,
     };
-    let program = encode(content, limits, semantics).map_err(|error| vec![*error])?;
+    let program = encode(content, limits).map_err(|error| vec![*error])?;
     Ok(Compiled {
         program,
         lints,
         sources,
         project: graph.project.clone(),
-        names_edition: graph.names_edition,
-        has_retries,
     })
 }
 
 /// Verifies and encodes a program. If it is too large, the error names its largest packages.
-fn encode(
-    content: Content,
-    limits: &BuildLimits,
-    semantics: Semantics,
-) -> Result<Program, Box<Diagnostic>> {
+fn encode(content: Content, limits: &BuildLimits) -> Result<Program, Box<Diagnostic>> {
     let entry = content.code.sources.iter().next();
     let everything = Span::new(0, entry.map_or(0, |entry| entry.text.len()) as u32);
     let error = |message: String| Diagnostic::error(codes::LIMIT_PROGRAM, everything, message);
@@ -302,14 +284,6 @@ fn encode(
         ..Limits::default()
     };
     Err(Box::new(match Program::new(content, &program_limits) {
-        Ok(program) if program.is_deflated() && !semantics.deflates_programs() => {
-            let message = format!(
-                "a program of this size needs semantics version 6, but version {semantics} is active"
-            );
-            sizes.explain(
-                error(message).with_hint("finish the upgrade of all nodes and deploy again"),
-            )
-        }
         Ok(program) => return Ok(program),
         Err(reason @ ProgramError::TooLarge(_)) => sizes.explain(error(reason.to_string())),
         Err(other) => error(other.to_string()),
@@ -341,7 +315,7 @@ fn portability_lints(
     if randomness.needs_check(&program) {
         let repeat = |randomness: &Randomness| {
             let memory = Memory::default();
-            let stage = Stage::new(&module.code, randomness);
+            let stage = Stage::new(graph, &module.code, randomness);
             evaluate(graph, module, &stage, limits, &memory).ok()
         };
         lints.extend(randomness::check(module, &program, built, repeat).unwrap_or_default());

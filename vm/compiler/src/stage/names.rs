@@ -1,45 +1,30 @@
 //! The global names of the script API, and hints for names that must come from a parameter.
 
+use super::misuse::tree_counterpart;
 use crate::functions::Names;
-use crate::syntax::HELPERS;
+use crate::syntax::{ApiUse, HELPERS, TREE_NAMES, TREE_ONLY};
 
-/// The global functions of the script API.
-pub(super) const AMBIENT: &[&str] = &[
-    "act",
-    "sequence",
-    "send",
-    "waitFor",
-    "when",
-    "whenState",
-    "withState",
-    "modifyState",
-    "whileLoop",
-    "spawn",
-    "kill",
-    "delay",
-    "noop",
-    "readState",
-    "computeState",
-    "worker",
-    "sender",
-    "call",
-    "reply",
-    "attempt",
-    "parallel",
-    "race",
-    "forEach",
-    "saga",
-    "compensate",
-    "reactive",
-    "stateOf",
-    "effect",
-    "clock",
-    "waitForValue",
-    "cancel",
+/// The functions that the build stage implements.
+pub(super) const AMBIENT: &[&str] = TREE_NAMES;
+
+/// The names of workflows and actors that a script is most likely to use without importing anything.
+const IMPORTED: [&str; 9] = [
+    "actor", "emit", "remote", "service", "sleep", "state", "step", "until", "workflow",
 ];
 
 /// Resolves script API names for the bytecode compiler.
 pub(super) struct ScriptApi(pub(super) &'static [&'static str]);
+
+impl ScriptApi {
+    /// Returns the names that do not come from the runtime's module `troupe`.
+    pub(super) fn of(api: ApiUse) -> ScriptApi {
+        ScriptApi(match (api.has_trees(), api.has_workflows()) {
+            (true, false) => TREE_NAMES,
+            (true, true) => TREE_ONLY,
+            (false, _) => &[],
+        })
+    }
+}
 
 impl Names for ScriptApi {
     fn is_ambient(&self, name: &str) -> bool {
@@ -56,10 +41,15 @@ impl Names for ScriptApi {
                 "destructure it from the worker function's second parameter: `act((self, {{ {name} }}) => …)`"
             ));
         }
-        if name == "step" {
-            return Some(
-                "`step` needs edition 2: start the script with `\"use edition 2\";`".to_owned(),
-            );
+        if IMPORTED.contains(&name) {
+            let import = format!("import it: `import {{ {name} }} from \"troupe\"`");
+            return Some(match tree_counterpart(name) {
+                Some(command) => format!("in a command tree, use `{command}`; otherwise {import}"),
+                None => import,
+            });
+        }
+        if name == "receive" {
+            return Some("in a command tree, use `waitFor`".to_owned());
         }
         if name == "get" {
             return Some(

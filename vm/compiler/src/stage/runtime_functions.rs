@@ -14,8 +14,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Lookup, Span};
 use vm::turn::RUN_STAGE_NAMES;
 
-use super::misuse::{async_only_hint, captured_ref_hint};
-use super::names::AMBIENT;
+use super::misuse::captured_ref_hint;
 
 /// Built-ins that reactive functions cannot use, with alternatives.
 const IMPURE: &[(&str, &str)] = &[
@@ -88,9 +87,6 @@ fn command<'p>(machine: &Machine<'p>, name: u32) -> Option<Diagnostic> {
     }
     let message = format!("`{name}` cannot be used in a run-time function");
     let diagnostic = Diagnostic::error(codes::STAGE, Span::default(), message);
-    if !AMBIENT.contains(&name.as_str()) {
-        return Some(diagnostic.with_hint(async_only_hint(&name)));
-    }
     Some(
         diagnostic
             .with_note("commands and refs are created at deploy time, not by a running worker")
@@ -156,7 +152,9 @@ pub(super) fn async_in_tree<'p>(machine: &Machine<'p>, function: &Value<'p>) -> 
         span.unwrap_or_default(),
         "this function cannot be async",
     );
-    Box::new(diagnostic.with_hint("remove `async`; only the body of a workflow or another async worker, and methods, can await"))
+    Box::new(
+        diagnostic.with_hint("remove `async`; only workflows and the methods of actors can await"),
+    )
 }
 
 /// Applies the rules for captured variables to a closure of a standard program: it must not assign to them, and they

@@ -13,7 +13,7 @@ use vm::source::{Lookup, Span};
 
 use super::current_span;
 
-const UNSUPPORTED: &str = "a package sets a timer while it loads, which needs semantics version 7";
+const UNSUPPORTED: &str = "a package sets a timer while it loads";
 
 /// Returns whether an evaluation has failed only because the program lacks the runtime's file.
 pub(super) fn needs_runtime(error: &Diagnostic) -> bool {
@@ -27,9 +27,7 @@ pub(super) fn set<'p>(machine: &mut Machine<'p>) -> Result<Value<'p>, Trap> {
         return Ok(Value::Undefined);
     }
     let error = Diagnostic::error(codes::STAGE, own_span(machine), UNSUPPORTED);
-    Err(Trap::rejected(error.with_hint(
-        "finish the upgrade of the cluster, and deploy again",
-    )))
+    Err(Trap::rejected(error))
 }
 
 /// Returns the innermost call in the script's own files, or else the current one.

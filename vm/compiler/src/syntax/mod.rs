@@ -2,7 +2,7 @@
 //!
 //! No input can make the parser overflow the stack, and every syntax error has a source location.
 
-mod directives;
+mod api_use;
 mod false_errors;
 pub(crate) mod namespaces;
 mod nesting;
@@ -18,7 +18,7 @@ use vm::limits::{BuildLimit, BuildLimits};
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
-pub(crate) use directives::EditionDirective;
+pub(crate) use api_use::{ApiUse, TREE_NAMES, TREE_ONLY, not_a_tree};
 pub(crate) use false_errors::is_false_error;
 pub(crate) use parameters::{HELPERS, parameter_for};
 pub(crate) use requests::{

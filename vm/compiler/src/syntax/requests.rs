@@ -13,11 +13,11 @@ use oxc_ast::ast::{
 use oxc_ast_visit::Visit;
 use oxc_parser::{ParseOptions, Parser, ParserReturn};
 use oxc_span::SourceType;
-use oxc_syntax::module_record::ImportImportName;
 use vm::limits::BuildLimits;
+use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
-use super::directives::{EditionDirective, edition_directives};
+use super::api_use::{self, ApiUse};
 use super::{check_nesting, may_be_commonjs, parse_options, source_type};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub(crate) enum RequestKind {
     Require,
 }
 
-/// The edition and the modules that a file requests, other than `troupe`.
+/// The modules that a file requests.
 #[derive(Default)]
 pub(crate) struct Requests {
     pub(crate) imports: Vec<ModuleRequest>,
@@ -55,10 +55,9 @@ pub(crate) struct Requests {
     pub(crate) has_decorators: bool,
     /// Whether the file has `import`, `export` or `import.meta`.
     pub(crate) has_module_syntax: bool,
-    pub(crate) editions: Vec<EditionDirective>,
-    /// The first import of `workflow` or `actor` from `troupe`, which selects edition 3.
-    pub(crate) workflow_import: Option<Span>,
-    pub(crate) imports_upgrade: bool,
+    /// Its use of `troupe`, which the lists above omit, and the errors in that use.
+    pub(crate) api: ApiUse,
+    pub(crate) api_errors: Vec<Diagnostic>,
 }
 
 /// Parses a file whose module system is not known yet. Returns `None` if that could overflow the stack.
@@ -91,17 +90,6 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
     if parsed.panicked || parsed.diagnostics.has_errors() {
         return requests;
     }
-    requests.editions = edition_directives(&parsed.program, source.is_package());
-    let import_of = |names: &[&str]| {
-        let imports = parsed.module_record.import_entries.iter();
-        let mut values = imports.filter(|it| it.module_request.name == "troupe" && !it.is_type);
-        values.find_map(|entry| match &entry.import_name {
-            ImportImportName::Name(it) if names.contains(&it.name.as_str()) => Some(it.span.into()),
-            _ => None,
-        })
-    };
-    requests.workflow_import = import_of(&["workflow", "actor"]);
-    requests.imports_upgrade = import_of(&["upgrade"]).is_some();
     let mut scanner = Scanner {
         is_commonjs: may_be_commonjs(source) && !requests.has_module_syntax,
         values: source.is_typescript().then(BTreeSet::new),
@@ -117,6 +105,10 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
         scanner.visit_program(&parsed.program);
     }
     let values = scanner.values;
+    if !source.is_runtime() {
+        (requests.api, requests.api_errors) =
+            api_use::scan(&parsed, values.as_ref(), source.is_own());
+    }
     for statement in &parsed.program.body {
         if let Some(specifier) = specifier(statement).filter(|it| it.value != "troupe") {
             requests.imports.push(ModuleRequest {

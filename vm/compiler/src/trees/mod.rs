@@ -367,5 +367,4 @@ pub(crate) struct Tasks {
     pub(crate) body: FunctionId,
     pub(crate) class: Option<vm::commands::instruction::ClassOptions>,
     pub(crate) migrate: Option<FunctionId>,
-    pub(crate) drops_others: bool,
 }

@@ -24,6 +24,17 @@ pub struct Standard {
     pub edition: Edition,
 }
 
+impl Standard {
+    /// Returns the empty tables of a program that is compiled today.
+    #[must_use]
+    pub fn current() -> Standard {
+        Standard {
+            edition: Edition::LATEST,
+            ..Standard::default()
+        }
+    }
+}
+
 /// The source of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileOrigin {

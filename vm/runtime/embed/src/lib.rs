@@ -38,7 +38,7 @@ fn read_sources(root: &Path, prefix: &str, sources: &mut Vec<(&'static str, &'st
         match std::fs::read_to_string(entry.path()) {
             Ok(_) if prefix.is_empty() || path.ends_with(".d.ts") => {}
             Ok(text) => sources.push((path.leak(), text.leak())),
-            Err(_) if ["embed", "legacy", "libraries"].contains(&&*path) => {}
+            Err(_) if ["embed", "libraries"].contains(&&*path) => {}
             Err(_) => read_sources(root, &format!("{path}/"), sources),
         }
     }

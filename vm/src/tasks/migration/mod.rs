@@ -167,12 +167,6 @@ fn plan_functions(
 
 fn plan_checks([old, new]: [&Script<'_>; 2], plan: &TaskPlan, accepted: AcceptedRisks) -> Checks {
     let version = |script: &Script<'_>| script.worker.class().map(|class| class.version);
-    // A step that records its requests never sends a finished one again, whatever the code would now put into it. An
-    // edit can still move an amount from that request to a later one, so a project may choose to confirm such changes.
-    let only_warns = old.unit.program.edition().records_steps()
-        && ![old, new]
-            .iter()
-            .any(|script| script.unit.program.confirms_changed_requests());
     Checks {
         unchanged: unchanged::plan([old, new], plan),
         shapes: Shapes {
@@ -183,7 +177,7 @@ fn plan_checks([old, new]: [&Script<'_>; 2], plan: &TaskPlan, accepted: Accepted
             members: shapes::changed_members(old.unit, new.unit, &plan.links),
         },
         message_loops: waits::message_loops(old),
-        accepts_requests: accepted.requests || only_warns,
+        accepts_requests: accepted.requests,
         accepts_values: accepted.values,
         accepts_history: accepted.history,
         accepts_recompute: accepted.recompute,

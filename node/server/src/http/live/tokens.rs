@@ -119,7 +119,7 @@ async fn worker_with_guessable_placeholders(
         }
     }
     for (program, worker) in programs {
-        if compiler::accepts_guessable_placeholders(&*gateway.program(program, &worker).await?) {
+        if (gateway.program(program, &worker).await?).accepts_guessable_placeholders() {
             return Ok(Some(worker.name().to_owned()));
         }
     }

@@ -44,12 +44,6 @@ pub(super) fn waits(
             super::print(&rejected);
             anyhow::anyhow!("cannot compare against `{entry}` because it does not compile")
         })?;
-        let is_newer = |new: &Program| new.edition() > old.program.edition();
-        if !old.names_edition && old.program.is_standard() && programs.iter().any(is_newer) {
-            eprintln!(
-                "note: `{entry}` has neither a manifest nor a directive, so it is compared as edition 1"
-            );
-        }
         for worker in old.program.workers() {
             waits.extend(of_worker(&old.program, &worker.name, programs));
         }

@@ -7,8 +7,8 @@ mod report;
 
 use std::process::ExitCode;
 
-use compiler::modules::{MANIFEST, Project};
-use compiler::{Compiled, Files, Rejected};
+use compiler::modules::Project;
+use compiler::{Files, Rejected};
 use server::access::webhooks::Webhook;
 use server::schedules;
 use transport::Namespace;
@@ -115,7 +115,6 @@ fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<
     for entry in entries {
         match compiler::compile_files(entry, files, &BuildLimits::default()) {
             Ok(compiled) => {
-                found.notes.extend(retries_note(&compiled));
                 found.add(&compiled.sources, compiled.lints);
                 programs.push(compiled.program);
             }
@@ -130,22 +129,6 @@ fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<
         }
     }
     (found, programs)
-}
-
-/// Recommends the retry rules of new projects to a program whose manifest has not chosen any.
-fn retries_note(compiled: &Compiled) -> Option<String> {
-    let remedy = match &compiled.project {
-        _ if !compiled.has_retries => return None,
-        Some(project) if project.retries.is_some() => return None,
-        Some(project) => {
-            let path = std::path::Path::new(&project.directory).join(MANIFEST);
-            format!(r#"add `"retries": "requests"` to {}"#, path.display())
-        }
-        None => format!(r#"create {MANIFEST} with `{{ "edition": 3, "retries": "requests" }}`"#),
-    };
-    Some(format!(
-        "a retry runs a step's function again, and can mistake one write for another; to resend only the failed request, {remedy}"
-    ))
 }
 
 pub(in crate::commands) fn print(rejected: &Rejected) {

@@ -15,7 +15,7 @@ pub(super) struct DeclaredSecrets {
 
 impl DeclaredSecrets {
     pub(super) fn add(&mut self, project: &Project) {
-        let replaced = std::mem::replace(&mut self.current, project.declarations(project.edition));
+        let replaced = std::mem::replace(&mut self.current, project.declarations());
         if !replaced.values.is_empty() && replaced.values != self.current.values {
             self.earlier.push(replaced);
         }

@@ -56,6 +56,12 @@ fn has_initialiser(class: &Class<'_>, side: Side) -> bool {
 impl<'a> Compiler<'a> {
     /// Compiles a class, initialises its name, and pushes its constructor.
     pub(in super::super) fn class(&mut self, class: &Class<'a>, name: &str) {
+        self.class_depth += 1;
+        self.define_class(class, name);
+        self.class_depth -= 1;
+    }
+
+    fn define_class(&mut self, class: &Class<'a>, name: &str) {
         if !self.is_standard() {
             return self.reject_value(Construct::Standard, class.span);
         }

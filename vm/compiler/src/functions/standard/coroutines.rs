@@ -66,8 +66,7 @@ impl<'a> Compiler<'a> {
     }
 
     pub(in super::super) fn can_await(&mut self) -> bool {
-        self.current().coroutine.is_some()
-            || self.open.len() == 1 && self.linker.linking.has_platform
+        self.current().coroutine.is_some() || self.open.len() == 1 && self.is_standard()
     }
 
     pub(in super::super) fn await_expression(&mut self, expression: &AwaitExpression<'a>) {

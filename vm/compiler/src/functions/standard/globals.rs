@@ -35,10 +35,6 @@ fn built_in(name: &str) -> Option<&'static HeapNode> {
     )
 }
 
-fn is_global(name: &str) -> bool {
-    built_in(name).is_some() || crate::runtime::defines(name)
-}
-
 impl<'a> Compiler<'a> {
     /// Emits code that pushes a global. Returns false if the name is to be resolved as in a restricted program.
     pub(in super::super) fn read_standard_global(&mut self, name: &str) -> bool {
@@ -48,15 +44,16 @@ impl<'a> Compiler<'a> {
         if self.read_special(name) {
             return true;
         }
-        let is_global = self.is_foreign()
-            || is_global(name)
-            || self.linker.linking.globals.contains(name)
-            || self.is_optional_global(name);
+        let is_global = self.is_foreign() || self.is_global(name) || self.is_optional_global(name);
         if is_global {
             let key = self.key(name);
             self.emit(Instruction::GetGlobal(key));
         }
         is_global
+    }
+
+    fn is_global(&self, name: &str) -> bool {
+        built_in(name).is_some() || self.linker.linking.globals.contains(name)
     }
 
     /// Returns whether the file tests for an unknown name, as in `typeof __DEV__ !== "undefined"`. The name is then a
@@ -105,9 +102,7 @@ impl<'a> Compiler<'a> {
             ("require", _) if is_common_js => self.read_runtime(name),
             ("native", FileOrigin::Runtime) => self.operation("#natives", 0),
             ("process" | "performance", FileOrigin::Package) => self.read_runtime(name),
-            ("process", FileOrigin::Script) if self.linker.linking.has_process => {
-                self.read_runtime(name);
-            }
+            ("process", FileOrigin::Script) => self.read_runtime(name),
             ("self" | "global", FileOrigin::Package) => self.operation("#global", 0),
             ("runtime", FileOrigin::Runtime) => self.operation("#runtime", 0),
             _ => return false,
@@ -211,7 +206,7 @@ impl<'a> Compiler<'a> {
         let may_be_missing = self.is_foreign()
             || unsupported_global_hint(name).is_some()
             || name == "WebAssembly"
-            || !is_global(name) && self.is_optional_global(name);
+            || built_in(name).is_none() && self.is_optional_global(name);
         if !self.is_standard() || !may_be_missing || self.symbol_of(identifier).is_some() {
             return false;
         }

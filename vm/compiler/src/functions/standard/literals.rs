@@ -61,8 +61,7 @@ impl<'a> Compiler<'a> {
             }
             Expression::ImportExpression(import)
                 if let Some(file) =
-                    literal_text(&import.source).and_then(|name| self.file.imports.get(name))
-                    && self.linker.linking.has_platform =>
+                    literal_text(&import.source).and_then(|name| self.file.imports.get(name)) =>
             {
                 self.set_span(import.span);
                 self.dynamic_import(*file);

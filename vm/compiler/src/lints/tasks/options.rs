@@ -1,6 +1,6 @@
 //! Reports literal durations, options and names that the script API rejects or ignores when a run reaches them.
 //!
-//! These are lints, not errors, because a script that never reaches the line, or catches the error, has always worked.
+//! These are lints, not errors, because a script may never reach the line, or may catch the error.
 
 mod method_names;
 mod schedules;
@@ -15,40 +15,12 @@ use vm::limits::DELAY_MAX_MS;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
 
-use super::requests::{acts, remote};
+use super::requests::acts;
 use super::script::{Property, Script, argument};
+use crate::syntax::TREE_NAMES;
 use timestamps::{is_date, is_timestamp};
 
-const CALL: &[&str] = &[
-    "timeout",
-    "otherwise",
-    "retry",
-    "key",
-    "progress",
-    "as",
-    "priority",
-];
-const SEND: &[&str] = &["key", "as"];
 const WAIT: &[&str] = &["timeout", "otherwise"];
-
-/// Returns the position and the names of a function's options. A test compares the names with those of the runtime.
-fn signature(function: &str) -> Option<(usize, &'static [&'static str])> {
-    Some(match function {
-        "attempt" => (1, &["retry"]),
-        "call" => (2, CALL),
-        "cancel" => (1, &["within"]),
-        "fetch" => (1, &["timeout", "otherwise", "retry"]),
-        "forEach" => (2, &["concurrency"]),
-        "receive" => (1, &["timeout", "otherwise", "others"]),
-        "send" => (2, SEND),
-        "spawn" => (2, &["watch", "result", "timeout", "otherwise"]),
-        "state" => (1, &["as", "version", "migrate"]),
-        "step" => (2, &["undo", "retry", "timeout", "key"]),
-        "until" => (1, WAIT),
-        "waitForValue" => (2, WAIT),
-        _ => return None,
-    })
-}
 
 pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let mut checker = Checker {
@@ -57,11 +29,13 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     };
     for call in &script.calls {
         checker.timer(call);
-        if script.program.edition.records_steps() {
+        // The build stage checks the commands of trees.
+        let is_tree_name = script
+            .callee(call)
+            .is_some_and(|it| TREE_NAMES.contains(&it));
+        if !is_tree_name || acts(script, call) {
             checker.workflow_call(call);
             checker.called_method(call);
-        } else {
-            checker.call(call);
         }
     }
     checker.lints
@@ -105,35 +79,6 @@ impl<'a> Checker<'_, '_, '_, 'a> {
         Some(())
     }
 
-    /// Checks a call in edition 1 or 2.
-    fn call(&mut self, call: &'a CallExpression<'a>) -> Option<()> {
-        let script = self.script;
-        match script.callee(call)? {
-            "remote" => {
-                let (route, options) = remote(script, call)?;
-                let (owner, known) = if route.is_one_way {
-                    ("remote(…, { wait: false })", SEND)
-                } else {
-                    ("remote", CALL)
-                };
-                self.options(owner, options?, &[known, &["wait"]].concat());
-            }
-            // The build stage checks the commands of trees.
-            function
-                if matches!(function, "fetch" | "receive" | "state" | "step" | "until")
-                    || acts(script, call) =>
-            {
-                let (at, known) = signature(function)?;
-                let options =
-                    argument(call, at).or(argument(call, 0).filter(|_| function == "receive"))?;
-                self.options(function, options, known);
-                self.dependencies(function, options);
-            }
-            _ => {}
-        }
-        Some(())
-    }
-
     fn options(&mut self, owner: &str, options: &'a Expression<'a>, known: &[&str]) {
         let valid = || format!("valid options are `{}`", known.join("`, `"));
         let value = self.script.value(options);
@@ -156,11 +101,7 @@ impl<'a> Checker<'_, '_, '_, 'a> {
                 continue;
             };
             if known.contains(&name.as_ref()) {
-                if self.script.program.edition.records_steps() {
-                    self.workflow_option(owner, &name, &property.value);
-                } else {
-                    self.option(&name, &property.value);
-                }
+                self.workflow_option(owner, &name, &property.value);
                 continue;
             }
             let is_similar =
@@ -179,54 +120,15 @@ impl<'a> Checker<'_, '_, '_, 'a> {
         }
     }
 
-    fn option(&mut self, name: &str, written: &'a Expression<'a>) {
-        let value = self.script.value(written);
-        let is_integer = |max: f64| matches!(value, Expression::NumericLiteral(number) if number.value.fract() == 0.0 && (1.0..=max).contains(&number.value));
-        let expected = match name {
-            "retry" => {
-                return self.options(name, written, &["attempts", "backoff", "most", "unless"]);
-            }
-            "backoff" if matches!(value, Expression::ObjectExpression(_)) => {
-                return self.options(name, written, &["first", "factor", "max"]);
-            }
-            "backoff" if text(value) == Some("exponential") => return,
-            "backoff" | "first" | "max" | "most" | "timeout" | "within" => {
-                return self.duration(name, written);
-            }
-            _ if !value.is_literal() && self.script.global(value) != Some("Infinity") => return,
-            "attempts" if !is_integer(1e6) => "an integer from 1 to 1000000",
-            "concurrency" | "factor" if !is_integer(1e3) => "an integer from 1 to 1000",
-            "version" if !is_integer(u32::MAX.into()) => "a positive integer",
-            "others" if !matches!(text(value), Some("keep" | "drop")) => "\"keep\" or \"drop\"",
-            "priority" if !matches!(text(value), Some("high" | "normal" | "low")) => {
-                "\"high\", \"normal\" or \"low\""
-            }
-            "result" | "wait" | "watch" if !matches!(value, Expression::BooleanLiteral(_)) => {
-                "true or false"
-            }
-            "migrate" | "progress" | "undo" | "unless" => "a function",
-            _ => return,
-        };
-        self.invalid_value(name, written, expected);
-    }
-
-    /// Reports an option that is valid only together with another one.
-    fn dependencies(&mut self, function: &str, options: &'a Expression<'a>) {
-        let pairs: &[(&str, &str)] = match function {
-            "receive" | "until" | "waitForValue" => &[("otherwise", "timeout")],
-            "spawn" => &[("otherwise", "timeout"), ("timeout", "result")],
-            _ => &[],
-        };
-        for (name, needed) in pairs {
-            if self.script.given(Some(options), name).is_some()
-                && matches!(self.script.option(Some(options), needed), Property::Absent)
-            {
-                self.report(
-                    options.span(),
-                    format!("the option `{name}` requires `{needed}`"),
-                    format!("add `{needed}`"),
-                );
-            }
+    fn otherwise_without_timeout(&mut self, options: &'a Expression<'a>) {
+        if self.script.given(Some(options), "otherwise").is_some()
+            && matches!(
+                self.script.option(Some(options), "timeout"),
+                Property::Absent
+            )
+        {
+            let message = "the option `otherwise` requires `timeout`".to_owned();
+            self.report(options.span(), message, "add `timeout`");
         }
     }
 

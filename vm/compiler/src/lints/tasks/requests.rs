@@ -3,7 +3,7 @@
 use oxc_ast::ast::{CallExpression, Expression};
 use oxc_span::GetSpan;
 
-use super::script::{Property, Route, Script, Target, argument, method};
+use super::script::{Route, Script, Target, argument, method};
 
 /// The first words of the names of requests that are taken to have no side effect.
 const READS: &[&str] = &[
@@ -15,12 +15,8 @@ const READS: &[&str] = &[
 pub(super) type Options<'a> = Option<&'a Expression<'a>>;
 
 /// A message to a service or a worker, or the start of a child.
-pub(super) struct Request<'w, 'a> {
-    pub(super) call: &'a CallExpression<'a>,
+pub(super) struct Request<'w> {
     pub(super) route: Route<'w>,
-    pub(super) options: Options<'a>,
-    /// The message, the arguments of the method, or the child's config.
-    pub(super) values: Vec<&'a Expression<'a>>,
     /// Whether repeating it may do harm.
     pub(super) has_effect: bool,
 }
@@ -36,17 +32,11 @@ impl<'w> Route<'w> {
             target,
             name: name.to_owned(),
             is_one_way: matches!(script.given(options, "wait"), Some(Expression::BooleanLiteral(wait)) if !wait.value),
-            may_have_key: !matches!(script.option(options, "key"), Property::Absent),
-            has_timeout: script.given(options, "timeout").is_some(),
         }
     }
 
     pub(super) fn is_service(&self) -> bool {
         matches!(self.target, Target::Service)
-    }
-
-    pub(super) fn is_worker(&self) -> bool {
-        matches!(self.target, Target::Worker(_) | Target::Instance)
     }
 }
 
@@ -89,60 +79,44 @@ pub(super) fn stub<'w, 'a>(
 
 /// Returns whether the functions that trees share with async code act at once at a call, instead of creating a command.
 pub(super) fn acts(script: &Script<'_, '_, '_>, call: &CallExpression<'_>) -> bool {
-    let workers = script.program.workers;
-    let has_no_trees = !workers.is_empty() && workers.iter().all(|worker| worker.body.is_some());
-    has_no_trees || script.is_in_async_code(call.node_id.get())
+    !script.program.has_trees || script.is_in_async_code(call.node_id.get())
 }
 
 /// Recognizes a request in async code.
 pub(super) fn request<'w, 'a>(
     script: &Script<'_, 'w, 'a>,
     call: &'a CallExpression<'a>,
-) -> Option<Request<'w, 'a>> {
+) -> Option<Request<'w>> {
     let text = |value: Option<&'a Expression<'a>>| match value {
         Some(Expression::StringLiteral(text)) => Some(text.value.as_str()),
         _ => None,
     };
-    let (route, options, values, verb) = match script.callee(call) {
+    let (route, verb) = match script.callee(call) {
         Some(function @ ("call" | "send" | "spawn")) if acts(script, call) => {
             let (to, message, options) = (argument(call, 0)?, argument(call, 1), argument(call, 2));
             let mut route = Route::new(script, script.target(to), name(script, to), options);
-            route.is_one_way = function == "send"
-                || (function == "spawn" && script.given(options, "result").is_none());
+            route.is_one_way = function == "send";
             let verb = if route.name == "Http" {
                 text(script.given(message, "method")).or(Some("GET"))
             } else {
                 text(script.given(message, "type"))
             };
-            (route, options, Vec::from_iter(message), verb)
+            (route, verb)
         }
         Some("fetch") => {
             let options = argument(call, 1);
             let verb = text(script.given(options, "method")).or(Some("GET"));
-            (
-                Route::new(script, Target::Service, "Http", options),
-                options,
-                Vec::new(),
-                verb,
-            )
+            (Route::new(script, Target::Service, "Http", options), verb)
         }
         _ => {
             let (object, verb) = method(call)?;
-            let (route, options) = stub(script, object)?;
-            let values = (0..call.arguments.len()).filter_map(|at| argument(call, at));
-            (route, options, values.collect(), Some(verb))
+            (stub(script, object)?.0, Some(verb))
         }
     };
     let has_effect = !verb.is_some_and(is_read)
         && route.name != "Log"
         && !matches!(route.target, Target::Unknown);
-    Some(Request {
-        call,
-        route,
-        options,
-        values,
-        has_effect,
-    })
+    Some(Request { route, has_effect })
 }
 
 /// Returns whether a name such as `getRate` or `GET_RATE` starts with one of `READS`.

@@ -17,20 +17,19 @@ const ALIASES_MAX: usize = 8;
 /// A worker of the program. Its spans are program-wide.
 pub(crate) struct Worker {
     pub(crate) name: String,
-    /// The span of the `act` call.
+    /// The span of the call that defines it.
     pub(crate) span: Span,
     /// The span of the async function or of the class's constructor. `None` for a command tree.
     pub(crate) body: Option<Span>,
     /// The handlers, if the worker is a class.
     pub(crate) handlers: Option<Vec<String>>,
     pub(crate) is_daemon: bool,
-    pub(crate) is_keyed: bool,
     pub(crate) is_exported: bool,
 }
 
 /// The state that the files of a program share.
 pub(super) struct Program<'w> {
-    pub(super) edition: vm::Edition,
+    pub(super) has_trees: bool,
     pub(super) workers: &'w [Worker],
     /// The undeclared names that are compiled to addresses.
     addresses: &'w [(String, Span)],
@@ -44,15 +43,15 @@ pub(super) struct Program<'w> {
 
 impl<'w> Program<'w> {
     pub(super) fn new(
-        edition: vm::Edition,
+        has_trees: bool,
         workers: &'w [Worker],
         addresses: &'w [(String, Span)],
     ) -> Program<'w> {
         Program {
+            has_trees,
             workers,
             addresses,
             exports: BTreeMap::new(),
-            edition,
             stubs: BTreeMap::new(),
             objects: BTreeMap::new(),
         }
@@ -81,8 +80,6 @@ pub(super) struct Route<'w> {
     /// The target's name, or else its source text.
     pub(super) name: String,
     pub(super) is_one_way: bool,
-    pub(super) may_have_key: bool,
-    pub(super) has_timeout: bool,
 }
 
 /// The value of a property in an options argument.
@@ -90,13 +87,6 @@ pub(super) enum Property<'a> {
     Absent,
     Value(&'a Expression<'a>),
     Unknown,
-}
-
-/// A call of a method of `remote(…)`.
-pub(super) struct StubCall<'w, 'a> {
-    pub(super) target: Target<'w>,
-    pub(super) method: &'a str,
-    pub(super) options: Option<&'a Expression<'a>>,
 }
 
 /// One of the script's own files. Its spans are relative to the file.
@@ -493,20 +483,6 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
         workers.next().filter(|_| workers.next().is_none())
     }
 
-    /// Recognizes a call of a stub's method.
-    pub(super) fn stub_call(&self, call: &'a CallExpression<'a>) -> Option<StubCall<'w, 'a>> {
-        let (stub, method) = method(call)?;
-        let Expression::CallExpression(remote) = self.value(stub) else {
-            return None;
-        };
-        let (target, options) = self.remote(remote)?;
-        Some(StubCall {
-            target,
-            method,
-            options,
-        })
-    }
-
     /// Returns the target and the options of a call of `remote`.
     pub(super) fn remote(
         &self,
@@ -533,8 +509,12 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
 
     /// Returns whether a call is a stub's method that waits for a reply.
     pub(super) fn is_waiting_stub_call(&self, call: &'a CallExpression<'a>) -> bool {
-        self.stub_call(call)
-            .is_some_and(|stub| matches!(self.option(stub.options, "wait"), Property::Absent))
+        let stub = method(call).map(|(stub, _)| self.value(stub));
+        let Some(Expression::CallExpression(remote)) = stub else {
+            return false;
+        };
+        self.remote(remote)
+            .is_some_and(|(_, options)| matches!(self.option(options, "wait"), Property::Absent))
     }
 
     /// Returns the workers that are declared as `export const Name = act(…)`.

@@ -15,13 +15,13 @@ use super::script::{Property, Script, argument, method};
 /// The methods that call their argument once for each item.
 const ITERATORS: [&str; 4] = ["map", "flatMap", "forEach", "from"];
 
-pub(super) fn check(script: &Script<'_, '_, '_>, resends_requests: bool) -> Vec<Diagnostic> {
+pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let (mut lints, mut seen) = (Vec::new(), BTreeSet::new());
     for &call in &script.calls {
         let Some(name) = single_use_name(script, call) else {
             continue;
         };
-        if resends_requests && only_reads(script, call) {
+        if only_reads(script, call) {
             continue;
         }
         let mut around = script.nodes().ancestors(call.node_id.get());
@@ -34,7 +34,7 @@ pub(super) fn check(script: &Script<'_, '_, '_>, resends_requests: bool) -> Vec<
                     node.id()
                 }
             });
-        let place = if is_in_loop(script, call, resends_requests) {
+        let place = if is_in_loop(script, call) {
             "is in a loop"
         } else if !seen.insert((block, name)) {
             "has the name of an earlier step"
@@ -118,11 +118,7 @@ fn is_choice(kind: AstKind<'_>) -> bool {
     )
 }
 
-fn is_in_loop<'a>(
-    script: &Script<'_, '_, 'a>,
-    call: &'a CallExpression<'a>,
-    resends_requests: bool,
-) -> bool {
+fn is_in_loop<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> bool {
     let mut inner = call.span;
     for node in script.nodes().ancestors(call.node_id.get()) {
         let body = match node.kind() {
@@ -146,7 +142,7 @@ fn is_in_loop<'a>(
                     if method(outer).is_some_and(|(_, name)| ITERATORS.contains(&name)) =>
                 {
                     // Steps that begin together can share a name.
-                    if resends_requests && !waits_before(script, node.id(), call) {
+                    if !waits_before(script, node.id(), call) {
                         continue;
                     }
                     return true;

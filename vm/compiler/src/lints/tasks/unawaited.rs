@@ -5,7 +5,8 @@ use oxc_ast::ast::{CallExpression, Expression};
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
-use super::script::{Property, Script, argument, method};
+use super::requests::acts;
+use super::script::{Script, argument, method};
 
 const WITHDRAWN: &str =
     "its errors are only logged, and a run that returns withdraws its open calls";
@@ -31,29 +32,21 @@ fn dropped<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
     let caller = script.functions_around(node).next()?;
     let background = "write `void` before it to run it in the background";
     // In the factory of a tree, the names that trees share create commands, for which there is another lint.
-    let acts = || script.is_in_async_code(node);
+    let acts = || acts(script, call);
     let (name, note, alternative) = match script.callee(call) {
-        Some(name @ ("receive" | "sleep" | "until")) => {
+        Some(name @ ("sleep" | "until")) => {
             (name, "it has no effect unless it is awaited", "remove it")
         }
         Some(name @ "waitForValue") if acts() => {
             (name, "it has no effect unless it is awaited", "remove it")
         }
         Some(name @ "call") if acts() => (name, WITHDRAWN, "use `send` if no reply is needed"),
-        Some(name @ ("saga" | "attempt" | "race" | "forEach")) if acts() => {
+        Some(name @ ("saga" | "race" | "forEach" | "spawn")) if acts() => {
             (name, WITHDRAWN, background)
         }
-        Some(name @ ("start" | "resultOf" | "spawn" | "upgrade"))
-            if script.program.edition.imports_api() =>
-        {
+        Some(name @ ("fetch" | "resultOf" | "start" | "step" | "upgrade")) => {
             (name, WITHDRAWN, background)
         }
-        Some(name @ ("fetch" | "step")) => (name, WITHDRAWN, background),
-        Some(name @ "spawn") if acts() && waits_for_child(script, call) => (
-            name,
-            "the result of the child is dropped",
-            "remove `result: true`",
-        ),
         _ if script.is_waiting_stub_call(call) => (
             method(call)?.1,
             WITHDRAWN,
@@ -76,13 +69,6 @@ fn dropped<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
         format!("`{name}` is not awaited"),
     );
     Some(lint.with_note(note).with_hint(hint))
-}
-
-fn waits_for_child<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> bool {
-    matches!(
-        script.option(argument(call, 2), "result"),
-        Property::Value(Expression::BooleanLiteral(result)) if result.value
-    )
 }
 
 /// Returns the name by which a function is called. One that is called where it is written is meant for the background.

@@ -1,4 +1,4 @@
-//! Imports that a program can do without: `import(…)` in a package, and an import of types that edition 1 still runs.
+//! Imports that a program can do without: `import(…)` in a package, and an import of types that may have to run.
 
 use vm::source::Sources;
 
@@ -43,13 +43,13 @@ impl Loader<'_> {
         graph.imports.truncate(files);
         graph.imports[file].retain(|_, target| *target < files);
         graph.kinds.truncate(files);
+        graph.api_uses.retain(|index, _| *index < files);
         graph.order.truncate(ordered);
         graph.built_ins.truncate(built_ins);
         graph.imported_common_js.retain(|index| *index < files);
         graph.classes.retain(|index, _| *index < files);
         self.diagnostics.truncate(errors);
         self.numbers.retain(|_, index| *index < files);
-        self.directives.retain(|(index, _)| *index < files);
         self.deferred.retain(|(index, ..)| *index < files);
     }
 }

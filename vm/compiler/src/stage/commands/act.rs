@@ -10,6 +10,7 @@ use vm::machine::freeze::Purpose;
 use super::super::arguments::Arguments;
 use super::super::tables::{Kind, WorkerSpec, host};
 use super::{command_options, lifecycle, limit, tasks};
+use crate::syntax::not_a_tree;
 use crate::trees::{FunctionId, Prologue, Tasks, UnmatchedPolicy};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
@@ -49,20 +50,29 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
         let got = arguments.describe(&factory);
         return Err(arguments.error_with_hint(
             format!("`act` expects a function that returns a command, got {got}"),
-            "use `act(async (self, { config }) => …)`, or a class",
+            "write `act(() => sequence(() => […]))`, or use `workflow` or `actor`",
         ));
     }
+    let kind = tasks::kind_of(arguments.machine, &factory);
+    if let Some(kind) = kind.filter(|it| it.is_async() || it.is_class() || it.is_generator()) {
+        return Err(Trap::rejected(not_a_tree(arguments.span, kind.is_class())));
+    }
+    record(arguments, factory, None)
+}
+
+/// Records a worker with the options in the second argument. A command tree has no `tasks`.
+pub(super) fn record<'p>(
+    arguments: Arg<'_, '_, '_, '_, 'p>,
+    factory: Value<'p>,
+    mut tasks: Option<Tasks>,
+) -> Result<Value<'p>, Trap> {
     if arguments.stage.sealed.get() {
         return Err(arguments.error_with_hint(
             "`act` cannot be called while a worker is being built",
             "declare the worker at the top level of the module, and `spawn` it here",
         ));
     }
-    let mut tasks = tasks::tasks(arguments, &factory)?;
     let read = options(arguments, &mut tasks)?;
-    if let Some(tasks) = &mut tasks {
-        tasks.drops_others = matches!(read.others, UnmatchedPolicy::Drop);
-    }
     let mut tables = arguments.stage.tables.borrow_mut();
     let span = arguments.span;
     tables.workers.push(WorkerSpec {
@@ -107,16 +117,16 @@ fn options<'p>(
 ) -> Result<ActOptions, Trap> {
     let is_class = tasks.as_ref().is_some_and(|tasks| tasks.class.is_some());
     let mut known = [OPTIONS, if is_class { &tasks::CLASS_OPTIONS } else { &[] }].concat();
-    let has_workflows = arguments.stage.edition.has_workflows();
-    known.extend(has_workflows.then_some("fields"));
-    known.extend(has_workflows.then_some("formerNames"));
+    if tasks.is_some() {
+        known.extend(["fields", "formerNames"]);
+    }
     let given = arguments
         .optional(1)
         .map(|given| arguments.options(&given, &known));
     let mut given = given.transpose()?.unwrap_or_default();
     given.retain(|(_, value)| !value.is_undefined());
     // The runtime passes `daemon` only for a workflow.
-    if has_workflows && given.iter().any(|(name, _)| name == "daemon") {
+    if tasks.is_some() && given.iter().any(|(name, _)| name == "daemon") {
         let class = tasks.as_mut().and_then(|tasks| tasks.class.as_mut());
         class.into_iter().for_each(tasks::make_workflow);
     } else if is_class {

@@ -88,6 +88,25 @@ pub(super) fn call<'p>(
     }
 }
 
+/// Records a workflow or an actor, on behalf of the runtime's `workflow` and `actor`.
+pub(super) fn define_worker<'p>(
+    stage: &Stage<'_, 'p>,
+    machine: &mut Machine<'p>,
+    values: &[Value<'p>],
+    span: Span,
+) -> Result<Value<'p>, Trap> {
+    let mut arguments = Arguments {
+        stage,
+        machine,
+        name: "act",
+        values,
+        span,
+    };
+    let body = arguments.required(0, "a function or a class")?;
+    let tasks = tasks::tasks(&mut arguments, &body)?;
+    act::record(&mut arguments, body, Some(tasks))
+}
+
 /// Calls one of `HELPERS`, such as `complete`.
 pub(super) fn call_helper<'p>(
     stage: &Stage<'_, 'p>,

@@ -1,4 +1,4 @@
-//! Reads an async function or a class that is passed to `act`.
+//! Reads the function or the class of a workflow or an actor.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use vm::text::closest;
 use super::super::arguments::Arguments;
 use crate::trees::{FunctionId, Tasks};
 
-/// The options of `act` that only a class has.
+/// The options that only a class has.
 pub(super) const CLASS_OPTIONS: [&str; 3] = ["concurrent", "version", "migrate"];
 
 /// Returns the kind of a script function of a standard program.
@@ -24,27 +24,24 @@ pub(in super::super) fn kind_of(
     machine.function_kind(machine.node(function.as_node()?))
 }
 
-/// Returns the description of an async or class worker, or `None` if `body` is the factory of a command tree.
+/// Returns the description of a workflow or an actor.
 pub(super) fn tasks<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     body: &Value<'p>,
-) -> Result<Option<Tasks>, Trap> {
+) -> Result<Tasks, Trap> {
     let class = match kind_of(arguments.machine, body) {
-        Some(FunctionKind::Async) => None,
         Some(kind) if kind.is_class() => Some(members(arguments.machine, body)?),
         Some(kind) if kind.is_generator() => {
             return Err(arguments
                 .error_with_hint("a worker cannot be a generator", "use an async function"));
         }
-        _ if arguments.stage.edition.has_workflows() => None,
-        _ => return Ok(None),
+        _ => None,
     };
-    Ok(Some(Tasks {
+    Ok(Tasks {
         body: register(arguments, body),
         class,
         migrate: None,
-        drops_others: false,
-    }))
+    })
 }
 
 pub(super) fn register<'p>(

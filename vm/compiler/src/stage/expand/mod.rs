@@ -359,7 +359,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
             }
             value => (
                 value_text(value),
-                "return a command, or make the worker an async function or a class",
+                "return a command, or define the worker with `workflow` or `actor`",
             ),
         };
         Diagnostic::error(

@@ -93,7 +93,7 @@ pub(super) fn run_tasks(
             body,
             class,
             migrate,
-            drops_others: tasks.drops_others,
+            drops_others: false,
         },
         span,
     );

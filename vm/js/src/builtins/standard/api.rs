@@ -9,8 +9,8 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 
-/// The global functions of the script API in a standard program. Those of later editions come last.
-pub const API_NAMES: &[&str] = &[
+/// The functions of the script API in a standard program. Stored programs depend on their order.
+const API_NAMES: &[&str] = &[
     "act",
     "attempt",
     "call",
@@ -49,14 +49,6 @@ pub const API_NAMES: &[&str] = &[
     "worker",
     "step",
 ];
-
-/// Returns the global functions of the script API that an edition has.
-pub fn api_names(edition: crate::edition::Edition) -> &'static [&'static str] {
-    if edition.imports_api() {
-        return &[];
-    }
-    &API_NAMES[..API_NAMES.len() - usize::from(!edition.has_steps())]
-}
 
 /// The global functions of the web platform that act on the run.
 const TIMER_NAMES: &[&str] = &["setTimeout", "setInterval", "clearTimeout", "clearInterval"];

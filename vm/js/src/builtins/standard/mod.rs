@@ -39,8 +39,6 @@ use crate::image::HeapNode;
 use crate::machine::natives::{Family, Natives};
 use realm::Realm;
 
-pub use api::{API_NAMES, api_names};
-
 /// A part of the standard library.
 struct Library {
     /// Its functions and numeric constants.

@@ -11,9 +11,9 @@ use super::calls::{Receiver, receiver};
 use crate::lints::tasks::flow::reached;
 use crate::lints::tasks::script::Script;
 
-pub(super) fn check(script: &Script<'_, '_, '_>, resends_requests: bool) -> Vec<Diagnostic> {
+pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let suspends = |call| match receiver(script, call) {
-        Some(Receiver::Server { is_write }) => is_write || !resends_requests,
+        Some(Receiver::Server { is_write }) => is_write,
         other => other.is_some(),
     };
     let lints = script.nodes().iter().filter_map(|node| {

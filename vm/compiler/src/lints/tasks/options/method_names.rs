@@ -1,4 +1,4 @@
-//! Checks the names of the methods that edition 3 calls on the workers of its own program.
+//! Checks the names of the methods that a program calls on its own workers.
 
 use oxc_ast::ast::CallExpression;
 use oxc_span::{GetSpan, Span};
@@ -28,6 +28,10 @@ impl<'a> Checker<'_, '_, '_, 'a> {
     }
 
     pub(super) fn method_name(&mut self, worker: &Worker, name: &str, span: Span) {
+        // A command tree accepts any message.
+        if worker.body.is_none() {
+            return;
+        }
         let handlers = worker.handlers.as_deref().unwrap_or_default();
         if handlers.iter().any(|handler| handler == name) {
             return;

@@ -1,4 +1,4 @@
-//! Checks the literal arguments of the API of edition 3. The build stage checks those of `workflow` and `actor`.
+//! Checks the literal arguments of the API of workflows and actors. The build stage checks those of `workflow` and `actor`.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{CallExpression, Expression, UnaryOperator};
@@ -173,7 +173,7 @@ impl<'a> Checker<'_, '_, '_, 'a> {
             "fetch" => self.step_options_of_fetch(options),
             "schedule.set" => self.schedule(call, options),
             "step" => self.repeated_key(options),
-            "until" => self.dependencies(function, options),
+            "until" => self.otherwise_without_timeout(options),
             _ => {}
         }
         Some(())

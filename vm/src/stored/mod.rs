@@ -1,0 +1,5 @@
+//! Everything that exists only so that stored programs run as they did when they were compiled.
+
+mod rules;
+
+pub use rules::{SAFE_RULES_EXPORTS, settings_exports};
