@@ -70,6 +70,8 @@ pub enum FrameKind {
 pub enum NodeFrame<'a> {
     /// The token has been accepted.
     Ready {
+        /// The namespace of the token. The same id is another user in another namespace.
+        namespace: &'a str,
         /// The id of the user.
         user: &'a str,
         /// The id of the connection in presence lists.

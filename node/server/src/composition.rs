@@ -35,7 +35,9 @@ use crate::config::{Config, EMBEDDED};
 use crate::data_directory::{lock, subdirectory};
 use crate::deployment::{collect_programs, complete_rollouts};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
-use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState};
+use crate::http::{
+    Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState, Trust,
+};
 use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
 use crate::program_cache::ProgramCache;
@@ -228,7 +230,7 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
     if let Some(directory) = &config.secrets {
         return Access::open(directory).map(Some);
     }
-    if http.ip().is_loopback() {
+    if http.ip().is_loopback() && !config.open {
         return Ok(None);
     }
     if !config.open {
@@ -240,6 +242,18 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
     }
     tracing::warn!(%http, "this node is unsecured: every client that can reach it has full access");
     Ok(None)
+}
+
+fn trust(config: &Config) -> Trust {
+    if config.secrets.is_some() {
+        Trust::Nobody
+    } else if config.open {
+        Trust::Everybody
+    } else {
+        Trust::LocalClients {
+            listen_address: config.http.as_str().into(),
+        }
+    }
 }
 
 fn http_context(
@@ -274,6 +288,7 @@ fn http_context(
             .transpose()?,
         bodies: BodyPools::within(usize::try_from(config.worker_memory_mib << 20)?),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
+        trust: trust(config),
         egress: Arc::new(EgressPolicy::new(allowed, access.clone())),
         refused_webhooks: RefusalLog::default(),
         is_held: watch::Sender::new(config.holds_requests),

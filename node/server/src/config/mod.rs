@@ -76,7 +76,7 @@ pub struct Config {
     /// The secrets directory, which contains `access.toml`. If unset, the node is unsecured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets: Option<PathBuf>,
-    /// Whether an unsecured node may listen on a non-loopback address.
+    /// Whether an unsecured node may listen on a non-loopback address, and gives full access to the clients of a proxy.
     pub open: bool,
     /// The number of nodes that a new cluster waits for before it forms: 1, 3 or 5. More can join later.
     pub expect: u32,

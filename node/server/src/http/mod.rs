@@ -4,6 +4,7 @@ mod authorization;
 mod cluster;
 mod console;
 mod deploys;
+mod forwarding;
 mod hiding;
 mod history;
 mod instances;
@@ -46,6 +47,7 @@ use crate::telemetry::SinkCounts;
 use crate::test_clock::StoredClock;
 pub use cluster::metrics::RequestLatencies;
 pub use console::set_console_files;
+pub use forwarding::Trust;
 pub use origin::Hosts;
 pub use routes::specification;
 pub use server::{ResponseCounts, Server};
@@ -120,6 +122,8 @@ pub struct SharedState {
     pub bodies: BodyPools,
     /// The allowed `Host` headers.
     pub hosts: Hosts,
+    /// Which clients need no token.
+    pub trust: Trust,
     /// The access rules; `None` on an unsecured node.
     pub access: Option<Arc<Access>>,
     /// The rules and the secrets of namespaces.
@@ -186,6 +190,7 @@ impl Server {
         let service = server::Service {
             encryption: context.encryption.clone(),
             hosts: context.hosts.clone(),
+            trust: context.trust.clone(),
             responses: Arc::clone(&context.responses),
             router: routes::router(context),
         };

@@ -53,7 +53,8 @@ impl Hosts {
     }
 }
 
-fn name_of(host: &str) -> &str {
+/// Returns a host without its port.
+pub(super) fn name_of(host: &str) -> &str {
     match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
@@ -100,7 +101,8 @@ fn refusal(hosts: &Hosts, headers: &HeaderMap) -> Option<Problem> {
         let detail = format!("host `{name}` is not allowed, to prevent DNS rebinding attacks");
         let problem = Problem::new(403, "E-foreign-host", "host not allowed", detail);
         return Some(problem.with_hint(format!(
-            "if clients reach this node by that name, set `http_hosts = [\"{name}\"]` or `--http-hosts {name}`"
+            "if clients reach this node by that name, set `http_hosts = [\"{name}\"]` or `--http-hosts {name}`; for a \
+             tunnel, pass its address as --public-url"
         )));
     }
     let origin = foreign_origin(headers);

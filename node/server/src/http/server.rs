@@ -31,8 +31,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
+use super::forwarding::Trust;
 use super::origin::{self, Hosts};
 use super::preferences::preference;
+use super::problems;
 use super::tls::{self, Encryption};
 pub use responses::ResponseCounts;
 use slots::{Slot, Slots};
@@ -101,6 +103,8 @@ pub(super) struct Service {
     pub encryption: Option<Arc<Encryption>>,
     /// Requests for other hosts, or from other origins, never reach the router.
     pub hosts: Hosts,
+    /// Nor do the forwarded requests that an unsecured node refuses.
+    pub trust: Trust,
     pub responses: Arc<ResponseCounts>,
 }
 
@@ -188,6 +192,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     mut stopped: watch::Receiver<bool>,
 ) {
     let (hosts, responses) = (&service.hosts, &*service.responses);
+    let trust = &service.trust;
     let (socket, own) = (Socket::new(stream, Arc::clone(&slot)), &*slot);
     let router = TowerToHyperService::new(service.router);
     let counted = service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
@@ -204,6 +209,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         let id = id.filter(|id| id.len() <= REQUEST_ID_BYTES_MAX).cloned();
         let rejection = if own.admit(&request) {
             origin::rejection(hosts, &request)
+                .or_else(|| Some(problems::response(&trust.refusal(&request)?)))
         } else {
             Some(unread_responses::busy("this node has too many connections"))
         };
@@ -273,6 +279,7 @@ mod tests {
             router,
             encryption: None,
             hosts: Hosts::new(&[], None, listener.local_addr().unwrap()),
+            trust: Trust::Nobody,
             responses: Arc::default(),
         };
         let server = Server::serve(listener, service).unwrap();

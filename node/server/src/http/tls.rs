@@ -336,6 +336,7 @@ mod tests {
             router,
             encryption: Some(encryption),
             hosts: crate::http::Hosts::new(&[], None, listener.local_addr().unwrap()),
+            trust: crate::http::Trust::Nobody,
             responses: Arc::default(),
         };
         Server::serve(listener, service).unwrap()

@@ -9,7 +9,7 @@ use futures::{StreamExt, stream};
 use serde_json::{Map, Value};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::frames::{self, Close, Frames};
+use super::frames::{self, Close, ErrorDetails, Frames};
 use super::values::Feed;
 use crate::gateway::{Admitted, GatewayError, Replied};
 use crate::http::Context;
@@ -21,6 +21,7 @@ const PUBLIC_PROPERTIES: [&str; 4] = ["name", "code", "data", "issues"];
 /// A committed call.
 pub(super) struct OpenCall {
     pub(super) id: u64,
+    pub(super) details: ErrorDetails,
     pub(super) admitted: Admitted,
     /// The connection's subscriptions to the values of the same instance.
     pub(super) feeds: Vec<Weak<Feed>>,
@@ -34,13 +35,10 @@ impl OpenCall {
             let last = self.result(&context).await;
             let feeds: Vec<Arc<Feed>> = self.feeds.iter().filter_map(Weak::upgrade).collect();
             join_all(feeds.iter().map(|feed| feed.subscription.refresh())).await;
+            let details = self.details;
             // A subscription may end while the socket is busy with the earlier frames.
             let values = stream::iter(self.feeds).filter_map(move |feed| {
-                ready(
-                    feed.upgrade()
-                        .and_then(|it| it.next_frame(&context))
-                        .map(Ok),
-                )
+                ready(feed.upgrade().and_then(|it| it.next_frame(details)).map(Ok))
             });
             values.chain(stream::iter([last]))
         });
@@ -49,7 +47,7 @@ impl OpenCall {
 
     async fn result(&mut self, context: &Context) -> Result<String, Close> {
         let value = match self.reply(context).await {
-            Ok(Replied::Threw { error, is_bug }) => return Ok(self.thrown(context, &error, is_bug)),
+            Ok(Replied::Threw { error, is_bug }) => return Ok(self.thrown(&error, is_bug)),
             Ok(replied) => replied.value(&self.admitted),
             // The client repeats the call with its key, which finds the reply.
             Err(_) => return Err(Close::CUT_OFF),
@@ -59,7 +57,7 @@ impl OpenCall {
                 id: self.id,
                 value: &value,
             }),
-            Err(error) => frames::failure(context, self.id, &error.problem(), true),
+            Err(error) => frames::failure(self.details, self.id, &error.problem(), true),
         })
     }
 
@@ -72,10 +70,11 @@ impl OpenCall {
         }
     }
 
-    fn thrown(&self, context: &Context, error: &ErrorView, is_bug: bool) -> String {
+    fn thrown(&self, error: &ErrorView, is_bug: bool) -> String {
         let is_invalid_input = error.code == vm::reserved::INVALID_INPUT;
-        let is_public =
-            is_invalid_input || context.access.is_none() || !is_bug && is_from_script(error);
+        let is_public = is_invalid_input
+            || self.details == ErrorDetails::Shown
+            || !is_bug && is_from_script(error);
         let properties = error
             .value
             .as_ref()

@@ -7,8 +7,6 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use vm::placeholder;
 
-use crate::http::Context;
-
 /// The frames of one call or subscription. An error ends the connection.
 pub(super) type Frames = BoxStream<'static, Result<String, Close>>;
 
@@ -71,16 +69,22 @@ pub(super) fn refusal(id: u64, code: &str, message: &str) -> String {
     })
 }
 
-/// Returns the frame for an error of the cluster. Its details can name fields, code and other instances, so only an
-/// unsecured node sends them.
-pub(super) fn failure(context: &Context, id: u64, problem: &Problem, ended: bool) -> String {
+/// Whether a connection receives the details of errors, which can name fields, code and other instances. Only a client
+/// that has full access anyway does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ErrorDetails {
+    Shown,
+    Hidden,
+}
+
+/// Returns the frame for an error of the cluster.
+pub(super) fn failure(details: ErrorDetails, id: u64, problem: &Problem, ended: bool) -> String {
     encode(&NodeFrame::Error {
         id,
         code: &problem.code,
-        message: if context.access.is_some() {
-            &problem.title
-        } else {
-            &problem.detail
+        message: match details {
+            ErrorDetails::Shown => &problem.detail,
+            ErrorDetails::Hidden => &problem.title,
         },
         data: None,
         ended,

@@ -15,7 +15,7 @@ use vm::Data;
 
 use super::calls::OpenCall;
 use super::credentials;
-use super::frames::{self, Close, Frames};
+use super::frames::{self, Close, ErrorDetails, Frames};
 use super::outputs::{self, Cursor, Start};
 use super::values::{Feed, arguments, presence_frames, reactive_instance};
 use crate::access::user_tokens::{Action, UserToken};
@@ -60,6 +60,7 @@ impl Drop for Subscribed {
 pub(super) struct Session {
     context: Context,
     origin: Option<String>,
+    details: ErrorDetails,
     connection: String,
     pub(super) token: UserToken,
     /// The text of the latest token, for the check of its validity.
@@ -77,6 +78,7 @@ impl Session {
         context: &Context,
         token: String,
         origin: Option<String>,
+        details: ErrorDetails,
     ) -> Result<Session, Close> {
         let header = context
             .gateway()
@@ -90,6 +92,7 @@ impl Session {
             token_text: watch::Sender::new(token),
             context: Arc::clone(context),
             origin,
+            details,
             connection: format!("{:012x}{}", stamp.time.millis(), &id[..12]),
             subscriptions: BTreeMap::new(),
             calls: Arc::new(Semaphore::new(CALLS_MAX)),
@@ -98,6 +101,7 @@ impl Session {
 
     pub(super) fn ready(&self) -> Frames {
         once(frames::encode(&NodeFrame::Ready {
+            namespace: &self.token.namespace,
             user: &self.token.user,
             connection: &self.connection,
             expires_in_ms: self.token.remaining_ms(),
@@ -137,7 +141,7 @@ impl Session {
                 return Err(Close::Unavailable("the cluster is busy or has no leader"));
             }
             Err(Refusal::Gateway(error)) => {
-                frames::failure(&self.context, id, &error.problem(), true)
+                frames::failure(self.details, id, &error.problem(), true)
             }
         };
         self.subscriptions.remove(&id);
@@ -232,6 +236,7 @@ impl Session {
             .collect();
         let call = OpenCall {
             id: frame.id,
+            details: self.details,
             admitted: gateway.call_as_user(&to, &message, &user, key).await?,
             feeds,
             _permit: permit,
@@ -275,7 +280,7 @@ impl Session {
         let (mut feed, mut membership) = (None, None);
         let mut watch = |source| {
             let watched = feed.insert(Feed::new(id, components.values.subscribe(source)?));
-            Ok::<_, GatewayError>(Arc::clone(watched).frames(Arc::clone(&context)))
+            Ok::<_, GatewayError>(Arc::clone(watched).frames(self.details))
         };
         let frames = match action.clone() {
             Action::Watch(name, arguments) => {
@@ -302,7 +307,7 @@ impl Session {
                 };
                 let (joined, lists) = components.presence.join(&instance, member);
                 membership = Some(joined);
-                presence_frames(context, id, lists)
+                presence_frames(self.details, id, lists)
             }
         };
         let gateway = &components.gateway;

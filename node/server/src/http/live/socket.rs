@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 
 use super::credentials;
-use super::frames::{self, Close, Frames};
+use super::frames::{self, Close, ErrorDetails, Frames};
 use super::session::Session;
 use super::users::UserPermit;
 use crate::access::user_tokens::MESSAGE_BYTES_MAX;
@@ -42,6 +42,11 @@ pub(in crate::http) async fn connect(
     State(context): State<Context>,
     request: Request,
 ) -> Result<Response, GatewayError> {
+    let details = if context.trust.trusts(&request) {
+        ErrorDetails::Shown
+    } else {
+        ErrorDetails::Hidden
+    };
     let (mut parts, _) = request.into_parts();
     let upgrade = WebSocketUpgrade::from_request_parts(&mut parts, &()).await;
     let upgrade = upgrade.map_err(|error| {
@@ -66,7 +71,8 @@ pub(in crate::http) async fn connect(
         .read_buffer_size(READ_BUFFER_BYTES);
     Ok(upgrade.on_upgrade(move |socket| async move {
         let (mut writer, mut reader) = socket.split();
-        let (close, user) = match authenticate(&context, &mut reader, origin.clone()).await {
+        let (close, user) = match authenticate(&context, &mut reader, origin.clone(), details).await
+        {
             Ok((session, user)) => {
                 let close = serve(
                     &context,
@@ -96,13 +102,14 @@ async fn authenticate(
     context: &Context,
     reader: &mut Reader,
     origin: Option<String>,
+    details: ErrorDetails,
 ) -> Result<(Session, UserPermit), Close> {
     let first = timeout(AUTH_WITHIN, receive(reader)).await;
     let first = first.map_err(|_| Close::Unauthorized("no token has arrived"))??;
     let Some((frame, _)) = first.filter(|(frame, _)| frame.kind == FrameKind::Auth) else {
         return Err(Close::Unauthorized("the first frame must be `auth`"));
     };
-    let session = Session::open(context, frame.token, origin)?;
+    let session = Session::open(context, frame.token, origin, details)?;
     let components = context.components().map_err(|_| Close::CUT_OFF)?;
     let user = components
         .users

@@ -9,9 +9,8 @@ use tokio::sync::watch;
 use transport::Address;
 use vm::Data;
 
-use super::frames::{self, Frames};
+use super::frames::{self, ErrorDetails, Frames};
 use crate::gateway::{Gateway, GatewayError};
-use crate::http::Context;
 use crate::live::{LiveValue, Subscription};
 
 /// Parses the arguments of a value or a method.
@@ -64,24 +63,24 @@ impl Feed {
 
     /// Returns the frame for the newest value, unless the client has it. The caller must yield it without waiting, or
     /// a later value could overtake it.
-    pub(super) fn next_frame(&self, context: &Context) -> Option<String> {
+    pub(super) fn next_frame(&self, details: ErrorDetails) -> Option<String> {
         let current = self.subscription.current()?;
         let before = self.sent.lock().replace(current.version.clone());
-        (before.as_ref() != Some(&current.version)).then(|| frame(context, self.id, &current))
+        (before.as_ref() != Some(&current.version)).then(|| frame(details, self.id, &current))
     }
 
     /// Returns the frames of the current value and its changes. A value is read only when the socket can take it.
-    pub(super) fn frames(self: Arc<Self>, context: Context) -> Frames {
+    pub(super) fn frames(self: Arc<Self>, details: ErrorDetails) -> Frames {
         let changes = self.subscription.clone();
         let frames = stream::unfold(
-            (self, context, changes, true),
-            |(feed, context, mut changes, is_first)| async move {
+            (self, details, changes, true),
+            |(feed, details, mut changes, is_first)| async move {
                 if is_first {
                     changes.refresh().await;
                 }
                 loop {
-                    if let Some(frame) = feed.next_frame(&context) {
-                        return Some((Ok(frame), (feed, context, changes, false)));
+                    if let Some(frame) = feed.next_frame(details) {
+                        return Some((Ok(frame), (feed, details, changes, false)));
                     }
                     changes.changed().await;
                 }
@@ -93,24 +92,24 @@ impl Feed {
 
 /// Returns the frames for the lists of a presence.
 pub(super) fn presence_frames(
-    context: Context,
+    details: ErrorDetails,
     id: u64,
     lists: watch::Receiver<Option<Arc<LiveValue>>>,
 ) -> Frames {
-    let frames = stream::unfold((context, lists), move |(context, mut lists)| async move {
+    let frames = stream::unfold((details, lists), move |(details, mut lists)| async move {
         lists.changed().await.ok()?;
         let list = lists.borrow_and_update().clone()?;
-        Some((Ok(frame(&context, id, &list)), (context, lists)))
+        Some((Ok(frame(details, id, &list)), (details, lists)))
     });
     frames.boxed()
 }
 
-fn frame(context: &Context, id: u64, value: &LiveValue) -> String {
+fn frame(details: ErrorDetails, id: u64, value: &LiveValue) -> String {
     match &value.outcome {
         Ok(value) => frames::encode(&NodeFrame::Value {
             id,
             value: value.as_ref(),
         }),
-        Err(problem) => frames::failure(context, id, problem, false),
+        Err(problem) => frames::failure(details, id, problem, false),
     }
 }

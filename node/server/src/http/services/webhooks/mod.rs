@@ -29,11 +29,17 @@ pub(in crate::http) async fn post(
     path: PathParameters,
     request: Request,
 ) -> Result<Json<WebhookReceipt>, Response> {
-    let (name, (parts, body)) = (path.get("webhook"), request.into_parts());
+    let name = path.get("webhook");
+    let forwarded = context.trust.forwarded(&request);
+    let (parts, body) = request.into_parts();
     let endpoint = Endpoint::find(&context, path.namespace(), name)
         .map_err(|problem| problems::response(&problem))?;
     let rule = &endpoint.rule;
     let proof = check_headers(&context, name, &endpoint, &parts).await?;
+    if let Some(forwarded) = forwarded.filter(|_| proof.is_none()) {
+        let problem = forwarded.problem("it cannot check the token that this webhook requires");
+        return Err(refuse(&context, name, &problem));
+    }
     let headers = parts.headers.clone();
     let body = Body::from_request(Request::from_parts(parts, body), &context).await;
     let mut body = body.map_err(|error| refuse_delivery(&context, name, error))?;
@@ -111,7 +117,7 @@ async fn check_headers(
             .map_err(|problem| refuse(context, name, &problem))?;
         return Ok(Some((signatures, keys)));
     }
-    // On an unsecured node, every client may send.
+    // On an unsecured node, every trusted client may send.
     if let Some(access) = &context.access {
         let wanted = AccessRequest {
             need: Permission::Send,

@@ -1,0 +1,199 @@
+//! Keeps the full access of an unsecured node from the clients of a proxy or a tunnel.
+//!
+//! Such a node trusts its clients because only its own machine can reach its loopback address. A proxy on that machine
+//! connects from the same address on behalf of anyone, so a forwarded request reaches only the routes that carry their
+//! own proof: callbacks, webhooks and the live socket.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use api::Problem;
+use axum::http::{HeaderName, Method, Request, Version, header};
+
+use super::origin::name_of;
+
+/// The headers with which proxies, tunnels and CDNs identify themselves or their client.
+const PROXY_HEADERS: [&str; 10] = [
+    "cdn-loop",
+    "cf-connecting-ip",
+    "client-ip",
+    "fastly-client-ip",
+    "fly-client-ip",
+    "forwarded",
+    "true-client-ip",
+    "via",
+    "x-client-ip",
+    "x-real-ip",
+];
+const PROXY_HEADER_PREFIXES: [&str; 4] = ["tailscale-", "x-envoy-", "x-forwarded", "x-original-"];
+
+/// Which requests come from the clients that a node trusts without a token.
+#[derive(Clone, Debug)]
+pub enum Trust {
+    /// None, because the node has access rules.
+    Nobody,
+    /// Those that a client on this machine has sent directly.
+    LocalClients {
+        /// The `http` setting, whose host may be any name of the loopback address.
+        listen_address: Arc<str>,
+    },
+    /// All, as the `open` setting demands.
+    Everybody,
+}
+
+/// What shows that a request was forwarded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Forwarded {
+    Header(HeaderName),
+    Host(String),
+    /// By default, nginx replaces the host and adds no header, but speaks HTTP/1.0 to its upstream.
+    Http10,
+}
+
+impl fmt::Display for Forwarded {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Forwarded::Header(name) => write!(out, "it has the header `{name}`"),
+            Forwarded::Host(host) => write!(out, "it names the host `{host}`"),
+            Forwarded::Http10 => write!(out, "it uses HTTP/1.0, as nginx does"),
+        }
+    }
+}
+
+impl Trust {
+    /// Returns the evidence if the node trusts only local clients, and the request has come through a proxy.
+    pub(super) fn forwarded<B>(&self, request: &Request<B>) -> Option<Forwarded> {
+        let Trust::LocalClients { listen_address } = self else {
+            return None;
+        };
+        let headers = request.headers();
+        if let Some(name) = headers.keys().find(|name| is_proxy_header(name)) {
+            return Some(Forwarded::Header(name.clone()));
+        }
+        let hosts = headers.get_all(header::HOST).iter();
+        let foreign_host = hosts
+            .map(|host| host.to_str().unwrap_or("?"))
+            .chain(request.uri().host())
+            .find(|host| !is_local(host, listen_address));
+        if let Some(host) = foreign_host {
+            return Some(Forwarded::Host(host.to_owned()));
+        }
+        (request.version() < Version::HTTP_11).then_some(Forwarded::Http10)
+    }
+
+    /// Returns whether the client of a request has full access without a token.
+    pub(super) fn trusts<B>(&self, request: &Request<B>) -> bool {
+        !matches!(self, Trust::Nobody) && self.forwarded(request).is_none()
+    }
+
+    /// Returns the error for a forwarded request to a route that relies on the trust in local clients.
+    pub(super) fn refusal<B>(&self, request: &Request<B>) -> Option<Problem> {
+        let forwarded = self.forwarded(request)?;
+        let is_allowed = carries_own_proof(request.method(), request.uri().path());
+        (!is_allowed).then(|| {
+            forwarded.problem("it answers only callbacks, webhooks and the live socket there")
+        })
+    }
+}
+
+impl Forwarded {
+    /// Returns the error for this request. `consequence` continues a sentence about the node.
+    pub(super) fn problem(&self, consequence: &str) -> Problem {
+        let detail = format!(
+            "the request came through a proxy or a tunnel ({self}); this node has no access rules, so {consequence}"
+        );
+        Problem::new(403, "E-unsecured", "forwarded request rejected", detail).with_hint(
+            "connect directly to the node's loopback address, or create access rules with `troupe secrets new DIR \
+             --admin NAME` and pass --secrets DIR; --open gives full access to everyone who can reach the proxy",
+        )
+    }
+}
+
+fn is_proxy_header(name: &HeaderName) -> bool {
+    let name = name.as_str();
+    PROXY_HEADERS.contains(&name) || PROXY_HEADER_PREFIXES.iter().any(|it| name.starts_with(it))
+}
+
+fn is_local(host: &str, listen_address: &str) -> bool {
+    let name = name_of(host).to_ascii_lowercase();
+    if let Ok(address) = name.trim_matches(['[', ']']).parse::<IpAddr>() {
+        // A connection to the unspecified address reaches the loopback interface.
+        return address.to_canonical().is_loopback() || address.is_unspecified();
+    }
+    name == "localhost"
+        || name.ends_with(".localhost")
+        || name.eq_ignore_ascii_case(name_of(listen_address))
+}
+
+/// Returns whether a route is authorized by its address, a signature or a user token. The router matches paths without
+/// normalizing them, so these segments select the same routes there.
+fn carries_own_proof(method: &Method, path: &str) -> bool {
+    let segments: Vec<&str> = path.split('/').collect();
+    match segments[..] {
+        ["", "v1", "live"] => method == Method::GET,
+        ["", "v1", "answers" | "webhooks", _] | ["", "v1", "ns", _, "webhooks", _] => {
+            method == Method::POST
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn local_clients() -> Trust {
+        Trust::LocalClients {
+            listen_address: "laptop:7070".into(),
+        }
+    }
+
+    fn request(headers: &[(&str, &str)]) -> Request<()> {
+        let mut request = Request::get("/v1/whoami");
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        request.body(()).unwrap()
+    }
+
+    #[test]
+    fn only_names_of_the_loopback_address_are_local() {
+        let is_trusted = |host: &str| local_clients().trusts(&request(&[("host", host)]));
+        for host in [
+            "127.0.0.1:7070",
+            "127.0.1.1",
+            "[::1]:7070",
+            "0.0.0.0:7070",
+            "LocalHost",
+            "shop.localhost:7070",
+            "laptop:7070",
+        ] {
+            assert!(is_trusted(host), "{host}");
+        }
+        for host in [
+            "shop.example",
+            "localhost.example",
+            "upstream",
+            "laptop.local",
+            "192.0.2.7:7070",
+            "",
+        ] {
+            assert!(!is_trusted(host), "{host}");
+        }
+    }
+
+    #[test]
+    fn a_proxy_that_replaces_the_host_is_recognized() {
+        let host = ("host", "127.0.0.1:7070");
+        for name in ["Forwarded", "X-Forwarded-Proto", "X-Real-IP", "Via"] {
+            let forwarded = request(&[host, (name, "x")]);
+            assert!(!local_clients().trusts(&forwarded), "{name}");
+            assert!(Trust::Everybody.trusts(&forwarded), "{name}");
+            assert!(Trust::Nobody.refusal(&forwarded).is_none(), "{name}");
+        }
+        let mut old = request(&[host]);
+        *old.version_mut() = Version::HTTP_10;
+        assert_eq!(local_clients().forwarded(&old), Some(Forwarded::Http10));
+    }
+}
