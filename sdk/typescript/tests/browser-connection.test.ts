@@ -112,14 +112,12 @@ test("the token is renewed on the same socket before it expires, and after it is
 test("a failed renewal is retried while the socket stays in use", async t => {
   const page = new FakePage(t, { token: scripted(() => "a", () => Promise.reject(new Error("down")), () => "b") });
   record(page.live.status);
-  await page.accept();
-  const renewed = page.live.renew();
-  await settle();
+  await page.accept({ expires_in_ms: 20_000 });
+  await page.advance(15_000);
   assert.deepEqual(page.state, ["connected", "E-unavailable"]);
   await page.advance(250);
   assert.deepEqual(await page.socket.take(), [{ type: "auth", token: "b" }]);
   page.socket.ready();
-  await renewed;
   assert.deepEqual(page.state, ["connected", undefined]);
 });
 
@@ -131,13 +129,14 @@ test("renew resolves only for a token from after the call, and tries ended subsc
   page.socket.emit({ type: "error", id: watch.id, code: "E-not-allowed", message: "no", ended: true });
   void page.live.renew();
   await settle();
+  const superseded = page.socket;
+  superseded.onopen?.({});
   const resolved = t.mock.fn();
   void page.live.renew().then(resolved);
-  assert.deepEqual((await page.socket.take()).map(({ token }) => token), ["token-2", "token-3"]);
-  page.socket.ready();
-  assert.deepEqual([await page.socket.take(), resolved.mock.callCount()], [[], 0]);
-  page.socket.ready();
-  const [again] = await page.socket.take();
+  superseded.ready();
+  assert.deepEqual([await superseded.take(), resolved.mock.callCount()], [[{ type: "auth", token: "token-2" }], 0]);
+  const [again] = await page.accept();
+  assert.equal(page.token, "token-3");
   assert.deepEqual([again.name, again.id === watch.id, resolved.mock.callCount()], ["cards", false, 1]);
   page.socket.emit({ type: "value", id: again.id, value: 1 });
   assert.deepEqual(cards.get(), { value: 1, error: undefined, isLoading: false });
@@ -179,10 +178,10 @@ for (const when of ["a reconnect", "a renewal"]) {
     record(cards);
     record(output);
     const sent = outcome(board.remote.add(1));
-    const [watch, read] = await page.accept();
+    const [watch, read] = await page.accept({ expires_in_ms: 20_000 });
     page.socket.emit({ type: "value", id: watch.id, value: "private" });
     page.socket.emit({ type: "events", id: read.id, events: [{ id: "0-1", value: 1, at_ms: 1 }], cursor: "0-1" });
-    if (when === "a renewal") void page.live.renew();
+    if (when === "a renewal") await page.advance(15_000);
     else page.socket.drop(4401);
     await settle();
     const unsent = outcome(board.remote.add(2));

@@ -39,7 +39,8 @@ export class FakeSocket {
   }
 
   ready(fields: object = {}): void {
-    this.emit({ type: "ready", user: "ann", connection: "c1", expires_in_ms: 600_000, message_bytes: 1000, ...fields });
+    const identity = { namespace: "default", user: "ann", connection: "c1" };
+    this.emit({ type: "ready", ...identity, expires_in_ms: 600_000, message_bytes: 1000, ...fields });
   }
 
   drop(code = 1006, reason = ""): void {

@@ -124,6 +124,39 @@ test("what a token does not list is refused, and renew applies new permissions",
   assert.equal(granted.get().value, undefined);
 });
 
+test("a call that follows renew is made as the next user, who does not inherit the last one's presence", async t => {
+  const allow: Grant[] = [{ worker: "Board", key: "shared", methods: ["caller"], presence: true }];
+  let user = "ann";
+  const live = openPage(t, async () => (await troupe.issueUserToken({ user, allow })).token);
+  const board = live.actor("Board", "shared");
+  const presence = listening(board.presence("Ann's draft"));
+  assert.equal((await board.remote.caller())?.id, "ann");
+  user = "bob";
+  void live.renew();
+  assert.equal((await board.remote.caller())?.id, "bob");
+  await eventually(() => presence.get().members.map(it => `${it.user}: ${it.state}`).join() === "bob: null");
+});
+
+test("a page behind a proxy needs a token, and sees the text of no bug", async t => {
+  class Proxied extends WebSocket {
+    constructor(url: string) {
+      super(url, { headers: { "x-forwarded-for": "192.0.2.7" } });
+    }
+  }
+  const allow: Grant[] = [{ worker: "Board", key: "proxied", methods: ["add", "crash"] }];
+  const { token } = await troupe.issueUserToken({ user: "ann", allow });
+  const open = (token: string) => {
+    const live = connect<typeof workers>({ url: env.url, token: () => token, WebSocket: Proxied });
+    t.after(() => live.close());
+    return live;
+  };
+  const board = open(token).actor("Board", "proxied");
+  assert.equal(await board.remote.add("a"), 1);
+  await assert.rejects(board.remote.crash(), { message: /^internal error in the method/ });
+  const status = listening(open("none").status);
+  await eventually(() => status.get().error?.code === "E-unknown-client");
+});
+
 test("members see each other's states, and disappear with their connection", async t => {
   const allow: Grant[] = [{ worker: "Board", key: "room", presence: true }];
   const [ann, bob] = [signIn(t, "ann", allow), signIn(t, "bob", allow)];

@@ -99,3 +99,27 @@ test("output, presence and status render their changes, and a new state does not
   assert.equal(view.text(), "connected,b,c,ann");
   await view.unmount();
 });
+
+test("renew removes the last user's data from the page, and the next user joins with the rendered state", async t => {
+  const page = new FakePage(t);
+  function Board() {
+    const board = page.live.actor("Board", 1);
+    const { value } = useLive(board.watch("cards"));
+    return [value, ...usePresence(board, "viewing").members.map(({ user }) => user)].join();
+  }
+  const joined = (id: number, user: string) => {
+    return { type: "value", id, value: { members: [{ connection: user, user, state: null }], count: 1 } };
+  };
+  const view = mount(t);
+  await view.render(createElement(Board));
+  const [watch, join] = await rendered(() => page.accept({ connection: "ann" }));
+  await rendered(() => page.socket.emit({ type: "value", id: watch.id, value: "private" }, joined(join.id, "ann")));
+  assert.equal(view.text(), "private,ann");
+  await rendered(() => void page.live.renew());
+  assert.equal(view.text(), "");
+  const [, joinAgain] = await rendered(() => page.accept({ user: "bob", connection: "bob" }));
+  await rendered(() => page.socket.emit(joined(joinAgain.id, "bob")));
+  await page.advance(100);
+  assert.deepEqual([joinAgain.state, await page.socket.take()], [null, [{ ...joinAgain, state: "viewing" }]]);
+  await view.unmount();
+});

@@ -1,8 +1,9 @@
 // Sends calls in order, repeats them after a reconnect, and tracks whether a failed one may have been applied.
 
 import type { Connection } from "./connection.js";
-import { LiveError, messageOf } from "./errors.js";
+import { LiveError, SIGNED_OUT, messageOf } from "./errors.js";
 import { errorOf, type Address, type AnswerFrame } from "./frames.js";
+import type { Identity } from "./identity.js";
 import { stopwatch } from "./time.js";
 
 /** A node refuses more than 256. */
@@ -26,6 +27,8 @@ export interface CallRequest extends Address {
 
 interface Call {
   readonly frame: CallRequest & { type: "call"; id: number; idempotency_key: string };
+  /** Who has made the call. It is sent only as that user. */
+  readonly identity: Identity;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** Stops listening to the signal. */
@@ -64,6 +67,7 @@ export class Calls {
       const abort = () => this.#abandon(call, signal?.reason);
       const call: Call = {
         frame: { type: "call", id: this.#connection.nextId(), ...request, idempotency_key: idempotencyKey },
+        identity: this.#connection.identity,
         resolve,
         reject,
         release: () => signal?.removeEventListener("abort", abort),
@@ -79,6 +83,8 @@ export class Calls {
   flush(): void {
     for (const call of this.#queue) {
       if (!this.#connection.isReady || this.#unanswered.size >= MOST_UNANSWERED) return;
+      // It waits for `failOthers`.
+      if (!call.identity.isSameUser(this.#connection.identity)) continue;
       const isTooOld = call.ageMs !== undefined && call.ageMs() >= RESEND_MS;
       const error = isTooOld ? new Error("it is too old to be repeated safely") : this.#connection.send(call.frame);
       if (error) {
@@ -113,6 +119,18 @@ export class Calls {
 
   failAll(error: LiveError): void {
     for (const call of this.#pending) this.#reject(call, error);
+    this.#changed();
+  }
+
+  /** Fails the calls whose user is not the current one, or never will be known. The others wait for the next token. */
+  failOthers(): void {
+    const current = this.#connection.identity;
+    for (const call of this.#pending) {
+      const isUndecided = call.identity.isKnown && !current.isKnown;
+      if (isUndecided || call.identity.isSameUser(current)) continue;
+      const reason = call.identity.isKnown ? "another user has signed in" : "`renew` was called before its user was known";
+      this.#reject(call, new LiveError(SIGNED_OUT, `the call was withdrawn, because ${reason}`));
+    }
     this.#changed();
   }
 

@@ -72,8 +72,11 @@ export class LiveClient<Module = any> {
   }
 
   /**
-   * Gets a new token, and resolves when a node has accepted it. Subscriptions that had ended with an error are then
-   * tried again. Call it after a sign-in, a sign-out or a change of permissions. Rejects if the client stops instead.
+   * Gets a new token, and resolves when a node has accepted it. Call it after a sign-in, a sign-out or a change of
+   * permissions. Rejects if the client stops instead.
+   *
+   * The previous identity ends at once, also offline: the stores drop their data, and later calls wait for the new
+   * token. Earlier calls continue only if it is for the same user. Subscriptions that had ended are tried again.
    */
   renew(): Promise<void> {
     return this.#session.renew();

@@ -4,6 +4,7 @@
 
 import { LiveError, SIGNED_OUT, messageOf } from "./errors.js";
 import type { AnswerFrame, NodeFrame, ReadyFrame } from "./frames.js";
+import { Identity } from "./identity.js";
 import { openSocket, page, type Socket, type SocketConstructor } from "./socket.js";
 import { Timer, stopwatch } from "./time.js";
 import { fetchToken, type TokenSource } from "./token.js";
@@ -39,7 +40,7 @@ export interface ConnectionSettings {
 export interface ConnectionObserver {
   /** The node has accepted the newest token, on a new socket or as a renewal. */
   ready(): void;
-  /** Precedes `ready` if the token belongs to another user than the last one. */
+  /** Precedes `ready` if a token that the client got by itself belongs to another user than the last one. */
   userChanged(): void;
   received(frame: AnswerFrame): void;
   /** A socket has ended. Nothing that was sent on it will be answered. */
@@ -62,7 +63,7 @@ export class Connection {
   #session: { ready: ReadyFrame; ageMs: () => number } | undefined;
   /** Kept across reconnects, so that the restart of a node does not send all its users to the backend. */
   #token: string | undefined;
-  #user: string | undefined;
+  #identity = new Identity();
   #unansweredAuths = 0;
   /** Counts the requests for a token. Only the result of the latest one is used. */
   #attempt = 0;
@@ -77,6 +78,11 @@ export class Connection {
 
   get isReady(): boolean {
     return this.#session !== undefined;
+  }
+
+  /** The identity to which new calls and data belong. A ready socket always acts as its user. */
+  get identity(): Identity {
+    return this.#identity;
   }
 
   /** The node's name for this connection. */
@@ -108,11 +114,21 @@ export class Connection {
     void this.#authenticate();
   }
 
+  /** Gives up the token and the socket of the current user, and begins the identity of whoever is next. */
+  endIdentity(): void {
+    this.#identity = new Identity();
+    this.#attempt++;
+    this.#failures = 0;
+    this.#retry.clear();
+    this.#forgetToken();
+    this.#disconnect();
+  }
+
   stop(error: LiveError): void {
     page.removeEventListener?.("online", this.#reconnectNow);
     this.#attempt++;
     this.#failures = 0;
-    if (error.code === SIGNED_OUT) this.#user = undefined;
+    if (error.code === SIGNED_OUT && this.#identity.isKnown) this.#identity = new Identity();
     this.#retry.clear();
     this.#forgetToken();
     this.#disconnect();
@@ -181,9 +197,9 @@ export class Connection {
   }
 
   #accept(ready: ReadyFrame): void {
-    const isOtherUser = this.#user !== undefined && this.#user !== ready.user;
-    this.#user = ready.user;
-    if (isOtherUser) {
+    const previous = this.#identity;
+    this.#identity = previous.confirmedBy(ready);
+    if (this.#identity !== previous) {
       const socket = this.#socket;
       // What the socket has subscribed to belongs to the previous user.
       if (this.#session) this.#lose("another user has signed in");

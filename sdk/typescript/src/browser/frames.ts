@@ -11,6 +11,7 @@ export interface Address {
 
 export interface ReadyFrame {
   type: "ready";
+  namespace: string;
   user: string;
   connection: string;
   expires_in_ms: number;

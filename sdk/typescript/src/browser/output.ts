@@ -1,7 +1,9 @@
 // The subscription to the output of an instance, which resumes from its cursor.
 
+import type { Connection } from "./connection.js";
 import { LiveError } from "./errors.js";
 import { checkedCount, checkedName, type Address, type EventsFrame } from "./frames.js";
+import type { Identity } from "./identity.js";
 import type { Store } from "./store.js";
 import { Subscription, type Subscriptions } from "./subscriptions.js";
 
@@ -52,15 +54,18 @@ interface Start {
 export function liveOutput(subscriptions: Subscriptions, address: Address, options: OutputOptions): LiveOutput {
   const start = checkedStart(options);
   const keep = checkedCount(options.keep ?? Math.max(DEFAULT_KEEP, start.last ?? 0), 1, "keep");
-  const create = () => new OutputSubscription(address, start, keep);
+  const create = () => new OutputSubscription(subscriptions.connection, address, start, keep);
   const store = subscriptions.store<OutputSnapshot>({ type: "output", ...address, ...start, keep }, NO_EVENTS, create);
   return {
     ...store,
     subscribe(listener) {
       let isFirst = true;
+      let hasSeenEvents = false;
       return store.subscribe(snapshot => {
-        const added = isFirst ? snapshot.events : (additions.get(snapshot) ?? []);
+        const latest = isFirst ? [] : (additions.get(snapshot) ?? []);
+        const added = hasSeenEvents || latest.length >= snapshot.events.length ? latest : snapshot.events;
         isFirst = false;
+        hasSeenEvents ||= added.length > 0;
         listener(snapshot, added);
       });
     },
@@ -74,28 +79,37 @@ function checkedStart({ last, after }: OutputOptions): Start {
 }
 
 class OutputSubscription extends Subscription<OutputSnapshot> {
+  readonly #connection: Connection;
   readonly #address: Address;
   readonly #start: Start;
   readonly #keep: number;
   #cursor: string | undefined;
+  /** Who has received the events up to the cursor. */
+  #reader: Identity | undefined;
+  /** Those events during a renewal. If the user stays, they return, and the output has no duplicate and no gap. */
+  #concealed: OutputSnapshot | undefined;
 
-  constructor(address: Address, start: Start, keep: number) {
+  constructor(connection: Connection, address: Address, start: Start, keep: number) {
     super(NO_EVENTS);
+    this.#connection = connection;
     this.#address = address;
     this.#start = start;
     this.#keep = keep;
   }
 
   request(): object {
+    if (!this.#reader?.isSameUser(this.#connection.identity)) this.#forget();
+    this.#reader = this.#connection.identity;
     const start = this.#cursor === undefined ? this.#start : { after: this.#cursor };
     return { type: "output", ...this.#address, ...start };
   }
 
   receive(frame: EventsFrame): void {
     this.#cursor = frame.cursor ?? this.#cursor;
-    const shown = this.snapshot;
+    const shown = this.#concealed ?? this.snapshot;
+    this.#concealed = undefined;
     const hasGap = shown.hasGap || frame.gap === true;
-    if (frame.events.length === 0 && hasGap === shown.hasGap && !shown.error) return;
+    if (frame.events.length === 0 && hasGap === shown.hasGap && !shown.error && shown === this.snapshot) return;
     const added = frame.events.map(event => ({ id: event.id, value: event.value, atMs: event.at_ms }));
     const snapshot = { events: shown.events.concat(added).slice(-this.#keep), hasGap, error: undefined };
     additions.set(snapshot, added);
@@ -107,7 +121,16 @@ class OutputSubscription extends Subscription<OutputSnapshot> {
   }
 
   clear(error?: LiveError): void {
-    this.#cursor = undefined;
+    this.#forget();
     this.publish({ ...NO_EVENTS, error });
+  }
+
+  override conceal(): void {
+    this.#concealed ??= this.snapshot;
+    this.publish(NO_EVENTS);
+  }
+
+  #forget(): void {
+    this.#cursor = this.#concealed = undefined;
   }
 }

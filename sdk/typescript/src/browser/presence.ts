@@ -3,6 +3,7 @@
 import type { JsonInput } from "../types.js";
 import { NOT_ALLOWED, type LiveError } from "./errors.js";
 import { checkedJson, type Address, type ValueFrame } from "./frames.js";
+import type { Identity } from "./identity.js";
 import type { Store } from "./store.js";
 import { Subscription, type Subscriptions } from "./subscriptions.js";
 import { Timer } from "./time.js";
@@ -29,19 +30,30 @@ export interface PresenceSnapshot<State = any> {
 
 /** The client is a member while the store has a listener. */
 export interface LivePresence<State = any> extends Store<PresenceSnapshot<State>> {
-  /** Replaces the state of this client. At most ten states a second are sent, always including the newest. */
+  /**
+   * Replaces the state of this client. At most ten states a second are sent, always including the newest. A state
+   * belongs to the current user, so the next one joins without it.
+   */
   update(state: JsonInput<State>): void;
 }
 
 export const NO_MEMBERS: PresenceSnapshot<never> = { members: [], count: 0, error: undefined };
 
+interface OwnState {
+  readonly json: string;
+  readonly author: Identity;
+}
+
 export function livePresence(subscriptions: Subscriptions, address: Address, initial: unknown): LivePresence {
-  const encode = (state: unknown) => (state === undefined ? undefined : checkedJson(state, "state", "a presence"));
+  const encode = (state: unknown): OwnState | undefined => {
+    if (state === undefined) return undefined;
+    return { json: checkedJson(state, "state", "a presence"), author: subscriptions.connection.identity };
+  };
   const create = () => new PresenceSubscription(subscriptions, address);
   const store = subscriptions.store<PresenceSnapshot>({ type: "presence", ...address }, NO_MEMBERS, create);
-  let json = encode(initial);
+  let own = encode(initial);
   const apply = () => {
-    if (json !== undefined) (subscriptions.find(store.id) as PresenceSubscription | undefined)?.update(json);
+    if (own) (subscriptions.find(store.id) as PresenceSubscription | undefined)?.update(own);
   };
   return {
     ...store,
@@ -51,7 +63,7 @@ export function livePresence(subscriptions: Subscriptions, address: Address, ini
       return unsubscribe;
     },
     update(state) {
-      json = encode(state);
+      own = encode(state);
       apply();
     },
   };
@@ -62,7 +74,7 @@ class PresenceSubscription extends Subscription<PresenceSnapshot> {
   readonly #address: Address;
   /** Set while the last frame is too recent for another. */
   readonly #pause = new Timer();
-  #json = "null";
+  #own: OwnState | undefined;
   #sentJson = "null";
 
   constructor(subscriptions: Subscriptions, address: Address) {
@@ -71,8 +83,14 @@ class PresenceSubscription extends Subscription<PresenceSnapshot> {
     this.#address = address;
   }
 
-  update(json: string): void {
-    this.#json = json;
+  get #json(): string {
+    return this.#own && this.#isCurrent(this.#own) ? this.#own.json : "null";
+  }
+
+  update(own: OwnState): void {
+    // A store of the previous user must not replace the state of this one.
+    if (this.#own && this.#isCurrent(this.#own) && !this.#isCurrent(own)) return;
+    this.#own = own;
     if (!this.#pause.isSet) this.#sendChange();
   }
 
@@ -94,6 +112,10 @@ class PresenceSubscription extends Subscription<PresenceSnapshot> {
 
   clear(error?: LiveError): void {
     this.publish({ ...NO_MEMBERS, error });
+  }
+
+  #isCurrent({ author }: OwnState): boolean {
+    return author.isSameUser(this.#subscriptions.connection.identity);
   }
 
   #sendChange(): void {

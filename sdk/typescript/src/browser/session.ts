@@ -8,8 +8,8 @@ import { Subscriptions } from "./subscriptions.js";
 
 export interface Status {
   /**
-   * `connecting` lasts until the first success or failure, and `offline` until the next success. After `closed`, only
-   * `renew` connects again, unless the cause was `close`.
+   * `connecting` lasts from the start or from `renew` until a success or failure, and `offline` until the next success.
+   * After `closed`, only `renew` connects again, unless the cause was `close`.
    */
   readonly state: "connecting" | "connected" | "offline" | "closed";
   /** The number of calls that have no result yet. */
@@ -38,10 +38,7 @@ export class Session {
     const id = String(++sessions);
     this.#connection = new Connection(settings, {
       ready: () => this.#ready(),
-      userChanged: () => {
-        this.#calls.failAll(new LiveError(SIGNED_OUT, "another user has signed in"));
-        this.subscriptions.clearAll();
-      },
+      userChanged: () => this.subscriptions.clearAll(),
       received: frame => {
         this.#calls.receive(frame);
         this.subscriptions.receive(frame);
@@ -76,11 +73,16 @@ export class Session {
     const renewed = new Promise<void>((resolve, reject) => {
       if (this.#isClosed) throw this.#stoppedBy;
       this.#renewals.push({ resolve, reject });
-      const wasStopped = this.#stoppedBy !== undefined;
+      // What a page prepares before its first use, or while nobody is signed in, is meant for the next user.
+      const isSignedOut = this.#stoppedBy?.code === SIGNED_OUT;
+      if (!isSignedOut && (this.#hasStarted || this.#calls.count > 0)) this.#connection.endIdentity();
       this.#hasStarted = true;
       this.#setStoppedBy(undefined);
       this.#connection.renew();
-      if (wasStopped) this.#setStatus({ state: "connecting", error: undefined });
+      this.subscriptions.concealAll();
+      // A listener may have called `close` by now.
+      if (!this.#stoppedBy) this.#setStatus({ state: "connecting", error: undefined });
+      this.#calls.failOthers();
     });
     // After a sign-out, the caller expects the failure and need not handle it.
     renewed.catch(() => {});
@@ -113,7 +115,9 @@ export class Session {
     for (const { resolve } of this.#renewals.splice(0)) resolve();
     this.subscriptions.ready();
     this.#scheduleFlush();
-    this.#setStatus({ state: "connected", error: undefined });
+    this.#calls.failOthers();
+    // A listener may have called `renew` or `close` by now.
+    if (this.#connection.isReady) this.#setStatus({ state: "connected", error: undefined });
   }
 
   #stopped(error: LiveError): void {

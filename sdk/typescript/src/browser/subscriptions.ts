@@ -21,6 +21,11 @@ export abstract class Subscription<Snapshot = any> extends Publisher<Snapshot> {
   abstract report(error: LiveError): void;
   /** Drops the data, which the user may no longer see. */
   abstract clear(error?: LiveError): void;
+
+  /** Stops showing the data, because the user may have changed. */
+  conceal(): void {
+    this.clear();
+  }
 }
 
 export class Subscriptions {
@@ -113,6 +118,10 @@ export class Subscriptions {
 
   clearAll(error?: LiveError): void {
     for (const subscription of this.#byStore.values()) subscription.clear(error);
+  }
+
+  concealAll(): void {
+    for (const subscription of this.#byStore.values()) subscription.conceal();
   }
 
   reportAll(error: LiveError): void {

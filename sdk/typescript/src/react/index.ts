@@ -36,8 +36,15 @@ export function usePresence<State = any>(
   state?: State & JsonInput<State>,
 ): PresenceSnapshot<State> {
   const presence = useStable(handle?.presence<any>(state));
-  useEffect(() => presence?.update(state), [presence, JSON.stringify(state)]);
-  return useSnapshot<PresenceSnapshot<State>>(presence, NO_MEMBERS);
+  const snapshot = useSnapshot<PresenceSnapshot<State>>(presence, NO_MEMBERS);
+  // A new user joins without a state. The component's state is sent once it has rendered for that member.
+  const member = snapshot.members.find(({ isSelf }) => isSelf)?.connection;
+  const json = JSON.stringify(state);
+  useEffect(() => presence?.update(state), [presence, json]);
+  useEffect(() => {
+    if (member !== undefined) presence?.update(state);
+  }, [member]);
+  return snapshot;
 }
 
 /** Returns the state of a client's connection. */
