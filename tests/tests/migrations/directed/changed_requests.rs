@@ -1,29 +1,22 @@
-//! Edits of a request that a workflow has already sent, with and without `"changedRequests": "confirm"`.
+//! Edits of a request that a workflow has already sent.
 
-use super::{check, outcome};
+use super::check;
 
 const ASKS: &str = "stays: [requests]";
 const SPLIT: &str = "await bank.deposit(30); await sleep(5); await bank.settle(70)";
 const NEW_SPLIT: &str = "await bank.deposit(20); await sleep(5); await bank.settle(80)";
 
-fn script(worker: &str, changed_requests: &str, retries: &str) -> String {
+fn script(worker: &str) -> String {
     format!(
         "import {{ actor, emit, service, sleep, step, workflow }} from 'troupe';
         const bank = service('Bank');
         const post = (path, body, headers) => fetch(`http://bank.test/${{path}}`, {{ method: 'POST', body, headers }});
-        export const W = {worker};
-        //// troupe.project.json
-        {{ \"edition\": 3, \"changedRequests\": \"{changed_requests}\", \"retries\": \"{retries}\" }}"
+        export const W = {worker};"
     )
 }
 
-fn workflow(body: &str, changed_requests: &str) -> String {
-    let worker = format!("workflow(async () => {{ {body} }})");
-    script(&worker, changed_requests, "requests")
-}
-
-fn confirming(body: &str) -> String {
-    workflow(body, "confirm")
+fn workflow(body: &str) -> String {
+    script(&format!("workflow(async () => {{ {body} }})"))
 }
 
 /// Without a decision, each of these runs would pay 110 of 100, or ship one item twice.
@@ -59,48 +52,30 @@ fn work_that_moves_to_a_later_request_needs_a_decision() {
             "await post('deposit', '20'); await sleep(5); await post('settle', '80')",
             "status=200 |",
         ],
+        [
+            "await post('deposit', '', { 'x-amount': '30' }); await sleep(5); await post('settle', '', { 'x-amount': '70' })",
+            "await post('deposit', '', { 'x-amount': '20' }); await sleep(5); await post('settle', '', { 'x-amount': '80' })",
+            "status=200 |",
+        ],
+        [
+            "await post('deposit', '', { part: 'EUR 3.00' }); await sleep(5); await bank.settle(97)",
+            "await post('deposit', '', { part: 'EUR 30.0' }); await sleep(5); await bank.settle(70)",
+            "status=200 |",
+        ],
     ];
-    for retries in ["requests", "functions"] {
-        let wrap = |body: &str| {
-            let worker = format!("workflow(async () => {{ {body} }})");
-            script(&worker, "confirm", retries)
-        };
-        check(
-            wrap,
-            &edits.map(|[old, new, inputs]| [old, new, "", inputs, ASKS]),
-        );
-    }
+    check(
+        workflow,
+        &edits.map(|[old, new, inputs]| [old, new, "", inputs, ASKS]),
+    );
 }
 
 #[test]
 fn the_flag_is_that_decision() {
     let moved = "(Changed) Bank:settle";
     check(
-        confirming,
+        workflow,
         &[[SPLIT, NEW_SPLIT, "requests", "reply | timer", moved]],
     );
-}
-
-#[test]
-fn the_option_applies_if_either_program_has_it() {
-    for [old, new, asks] in [
-        ["warn", "confirm", "yes"],
-        ["confirm", "warn", "yes"],
-        ["warn", "warn", "no"],
-    ] {
-        let scripts = [workflow(SPLIT, old), workflow(NEW_SPLIT, new)];
-        let actual = outcome(&scripts, "", "reply | timer");
-        match asks {
-            "yes" => assert!(actual.ends_with("[requests]"), "{old} to {new}: {actual}"),
-            _ => assert_eq!(actual, "(Changed) Bank:settle"),
-        }
-    }
-}
-
-#[test]
-fn adding_the_option_changes_no_run() {
-    let scripts = [workflow(SPLIT, "warn"), workflow(SPLIT, "confirm")];
-    assert_eq!(outcome(&scripts, "", "reply prune | timer"), "Bank:settle");
 }
 
 #[test]
@@ -130,7 +105,7 @@ fn a_change_that_moves_no_work_only_causes_a_warning() {
     for [old, new, input] in edits {
         let inputs = format!("{input} | timer");
         check(
-            confirming,
+            workflow,
             &[[old, new, "", &inputs, "(Changed) Bank:settle"]],
         );
     }
@@ -152,7 +127,7 @@ fn a_request_without_a_definite_rejection_counts_as_sent() {
             )
         });
         let inputs = format!("status={status} |");
-        check(confirming, &[[&old, &new, "", &inputs, ASKS]]);
+        check(workflow, &[[&old, &new, "", &inputs, ASKS]]);
     }
 }
 
@@ -173,7 +148,7 @@ fn an_accepted_change_does_not_cover_another_change_of_the_same_request() {
     );
     let inputs = "status=200 | timer | timer";
     check(
-        confirming,
+        workflow,
         &[
             [&old, &split, "requests", inputs, ASKS],
             [&old, &other, "requests", inputs, "(Changed) Bank:settle"],
@@ -185,7 +160,7 @@ fn an_accepted_change_does_not_cover_another_change_of_the_same_request() {
 fn a_method_with_a_changed_payment_finishes_in_the_old_code() {
     let wrap = |body: &str| {
         let worker = format!("actor(class {{ async pay() {{ {body} }} }})");
-        script(&worker, "confirm", "requests")
+        script(&worker)
     };
     check(
         wrap,

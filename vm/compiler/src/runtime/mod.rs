@@ -81,7 +81,6 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
         for file in 0..files {
             loader.redirect(file, "troupe", api);
         }
-        loader.include("api/retries/index.ts");
     }
     for (file, specifier) in built_ins {
         loader.link(file, "", &specifier);
