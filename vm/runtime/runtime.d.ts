@@ -36,9 +36,8 @@ interface Runtime {
     until(test: () => boolean): Promise<unknown>;
     remote: unknown;
   };
-  /** The implementations of script API functions in async workers. */
+  /** The implementations of script API functions in `tasks.ts`. */
   saga: unknown;
-  step: unknown;
   attempt(body: () => unknown, options?: Record<string, unknown>): Promise<unknown>;
   race: unknown;
   forEach: unknown;
@@ -68,20 +67,6 @@ interface Runtime {
   /** Reports that the undo which `nextUndo` returned last has failed. */
   failUndo(saga: Scope, error: unknown): void;
   endSaga(saga: Scope): void;
-
-  /** Validates the arguments of `step`, and returns the scope of this execution. */
-  beginStep(name: unknown, body: unknown, options: unknown): Scope;
-  /** Returns the result if an earlier try has completed the step. */
-  resumeStep(step: Scope): [unknown] | undefined;
-  /** Records the result, if there is one. Throws the cancellation that has waited for the step. */
-  endStep(step: Scope, result: [unknown] | undefined): void;
-  /** Returns `undefined` if the time has passed while the run was suspended. */
-  stepTimeout(name: string, alarm: Promise<void>): Error | undefined;
-  addStepUndo(step: Scope, undo: () => Promise<void>): void;
-  /** Returns `undefined` if the step has had no effect. */
-  beginStepUndo(step: Scope): { scope: Scope; result: unknown } | undefined;
-  /** Renews the keys of a step whose undo has succeeded. */
-  endStepUndo(step: Scope): void;
 
   /** Validates the options of `attempt`, and starts recording idempotency keys. */
   beginAttempt(options: unknown): Scope;
@@ -128,7 +113,7 @@ interface Runtime {
 
 declare const runtime: Runtime;
 
-// The files have no imports, so they reach each other and the other built-ins through the global object.
+// The built-in globals that the language's own declarations lack.
 
 declare function queueMicrotask(callback: () => void): void;
 declare function setTimeout(callback: () => void, milliseconds: number): number;
@@ -138,10 +123,6 @@ interface ErrorConstructor {
   captureStackTrace(error: object): void;
 }
 
-declare const AbortController: typeof import("./legacy/events.ts").AbortController;
-declare const AbortSignal: typeof import("./legacy/events.ts").AbortSignal;
-type AbortSignal = import("./legacy/events.ts").AbortSignal;
-declare const DOMException: typeof import("./legacy/exceptions.ts").DOMException;
-declare const URLSearchParams: typeof import("./legacy/url.ts").URLSearchParams;
+type AbortSignal = import("./web/abort.ts").AbortSignal;
 
 declare const console: { warn(...values: unknown[]): void };
