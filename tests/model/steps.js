@@ -1,4 +1,5 @@
 import { FinalError, actor, forEach, saga, service, sleep, step, workflow } from "troupe";
+import { request, soon } from "./client.js";
 
 const bank = service("Bank");
 
@@ -34,9 +35,10 @@ export const Invoice = workflow(options => step("invoice", async () => {
   return post("invoices", { customer: customer.id, at: Date.now() }, { "x-time": String(Date.now()) });
 }, options));
 
+/** The function runs again if its request gets no answer. */
 export const Changing = workflow(() => {
   let tries = 0;
-  return step("pay", () => post("charges", { cents: ++tries }));
+  return step("pay", () => request("POST", "charges", { cents: ++tries }, soon()));
 });
 
 export const Rate = workflow(() => step("rate", () => post("rates"), { retry: { attempts: 2 }, otherwise: () => "cached" }));
@@ -80,7 +82,7 @@ export const Amended = workflow(() => saga(async () => {
   await step("pay", async () => {
     await post("charges", { status });
     status = "paid";
-    await post("receipts");
+    await request("POST", "receipts", {}, soon());
   }, { undo: () => post("refunds") });
 }));
 
@@ -99,9 +101,12 @@ const persistently = (path, left = 2) => post(path).catch(error => {
   return new Promise(resolve => setTimeout(() => resolve(persistently(path, left - 1)), 500));
 });
 
-export const Together = workflow(() => saga(() => Promise.all([
+export const Together = workflow(({ delay }) => saga(() => Promise.all([
   step("slow", () => persistently("charges"), { undo: () => post("refunds") }),
-  step("declined", () => post("deposits")),
+  step("declined", async () => {
+    if (delay) await sleep(delay);
+    await post("deposits");
+  }),
 ])));
 
 export const Impatient = workflow(async () => {

@@ -1,11 +1,10 @@
 // The five rules of steps and the kinds of error, as `docs/start/model.md` states them.
 
 import { record, serve } from "./mocks.js";
+import { SILENT, paths } from "./runs.js";
 import {
   Amended, Bare, Batch, Bundle, Careless, Changing, Handlers, Impatient, Invoice, Loop, Payroll, Rate, Together, Trip, Unauthorized, Wallet,
 } from "./steps.js";
-
-const paths = requests => requests.map(({ path }) => path);
 
 describe("a step runs once", () => {
   test("a second use of its name suspends the run before it sends", async () => {
@@ -48,19 +47,18 @@ describe("a step runs once", () => {
 });
 
 describe("a retry repeats only what is unsettled", () => {
-  test("with the first body and key, and new headers", async () => {
+  test("with the first body, key and headers", async () => {
     const invoice = new Invoice();
     const requests = await serve(invoice, (_, count) => (count === 2 ? 503 : { body: { id: count } }));
     await invoice.advance("1m");
     expect([invoice.result, paths(requests)]).toEqual([{ id: 3 }, ["customers", "invoices", "invoices"]]);
     const [, first, second] = requests;
-    expect([second.body, second.key]).toEqual([first.body, first.key]);
-    expect(second.headers["x-time"]).not.toBe(first.headers["x-time"]);
+    expect([second.body, second.key, second.headers]).toEqual([first.body, first.key, first.headers]);
   });
 
   test("a write with other contents is not sent", async () => {
     const changing = new Changing();
-    const requests = await serve(changing, () => 503);
+    const requests = await serve(changing, () => SILENT);
     await changing.advance("1m");
     expect([changing.error.code, requests.length, changing.failures.length]).toEqual(["E0364", 1, 1]);
     expect(changing.error.message).toContain(`key ${requests[0].key}`);
@@ -107,7 +105,7 @@ describe("transient failures are retried", () => {
     expect(rate.result).toBe("cached");
   });
 
-  test("the options of earlier editions are refused, not ignored", async () => {
+  test("a step's option that is given to `fetch` is refused, not ignored", async () => {
     const bare = new Bare({ input: { key: "a" } });
     expect([await serve(bare, () => 200), bare.error.code, bare.failures.length]).toEqual([[], "E0207", 1]);
   });
@@ -240,7 +238,7 @@ describe("a cancellation", () => {
   const pay = names => ({ type: "pay", args: ["march", names] });
   const names = requests => requests.map(({ body }) => JSON.parse(body).name);
 
-  test("leaves the log of a keyed step to its duplicate", async () => {
+  test("leaves the journal of a keyed step to its duplicate", async () => {
     const payroll = new Payroll();
     const requests = await serve(payroll, (_, count) => (count === 2 ? undefined : 200));
     await payroll.processMessage(pay(["ann", "bob", "cy"]));
@@ -279,7 +277,7 @@ describe("a cancellation", () => {
   });
 
   test.each([["a refusal", Together, "failed"], ["a timeout", Impatient, "waiting"]])("by %s ends the retries of a library", async (_, Worker, status) => {
-    const worker = new Worker();
+    const worker = new Worker({ input: { delay: 100 } });
     const requests = await serve(worker, ({ url }) => (url.endsWith("deposits") ? 402 : url.endsWith("charges") ? undefined : 200));
     await worker.advance(2700);
     await worker.reply("Http", { status: 200, body: "{}" });
@@ -288,9 +286,19 @@ describe("a cancellation", () => {
     expect([worker.status, worker.openCalls]).toEqual([status, []]);
   });
 
+  test("settles a write that it has withdrawn with the same key, before its undo", async () => {
+    const worker = new Together({ input: { delay: 0 } });
+    const requests = await serve(worker, ({ path }) => (path === "deposits" ? 402 : path === "charges" ? SILENT : 200));
+    await worker.advance(2700);
+    await worker.reply("Http", { status: 200, body: "{}" });
+    const charges = worker.emitted.filter(({ message }) => message?.url?.endsWith("charges"));
+    expect(charges.map(({ key }) => key)).toEqual([charges[0].key, charges[0].key]);
+    expect([worker.status, paths(requests).at(-1)]).toEqual(["failed", "refunds"]);
+  });
+
   test("is no decision about a changed write", async () => {
     const amended = new Amended();
-    const requests = await serve(amended, (_, count) => (count === 2 ? 503 : 200));
+    const requests = await serve(amended, (_, count) => (count === 2 ? SILENT : 200));
     await amended.advance("1m");
     await amended.cancel();
     expect([paths(requests), amended.error.code]).toEqual([["charges", "receipts"], "E0364"]);

@@ -5,9 +5,9 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { judge } from "./invariants.mjs";
 import { describe, generate, withPayments } from "./scenarios.mjs";
-import { MANIFESTS, runScenarios } from "./stage.mjs";
+import { runScenarios } from "./stage.mjs";
 
-const USAGE = "usage: run.mjs TROUPE [--first-seed=N] [--runs=N] [--sdk-runs=N] [--rules=requests|functions] [--verdicts=FILE]";
+const USAGE = "usage: run.mjs TROUPE [--first-seed=N] [--runs=N] [--sdk-runs=N] [--verdicts=FILE]";
 const DEFAULT_RUNS = 250;
 /** Each batch compiles the program once, and keeps all of its workers in memory. */
 const BATCH_SIZES = { plain: 400, sdk: 40 };
@@ -19,17 +19,16 @@ function wholeNumber(text) {
 }
 
 function readOptions() {
-  const names = ["first-seed", "runs", "sdk-runs", "rules", "verdicts"];
+  const names = ["first-seed", "runs", "sdk-runs", "verdicts"];
   const options = Object.fromEntries(names.map(name => [name, { type: "string" }]));
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  const { rules = "requests", verdicts } = values;
-  if (positionals.length !== 1 || !Object.hasOwn(MANIFESTS, rules)) throw new Error(USAGE);
+  const { verdicts } = values;
+  if (positionals.length !== 1) throw new Error(USAGE);
   const { TROUPE_TEST_SEED: onlySeed, TROUPE_TEST_FIRST_SEED: firstSeed, TROUPE_TEST_SECONDS: seconds } = process.env;
   const runs = values.runs ?? (onlySeed && "1");
   const isTimed = runs === undefined && seconds !== undefined;
   return {
     troupe: positionals[0],
-    rules,
     verdicts,
     firstSeed: wholeNumber(values["first-seed"] ?? onlySeed ?? firstSeed ?? "1"),
     runs: { sdk: wholeNumber(values["sdk-runs"] ?? "0"), plain: isTimed ? Infinity : wholeNumber(runs ?? String(DEFAULT_RUNS)) },

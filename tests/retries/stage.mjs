@@ -8,8 +8,6 @@ import { fileURLToPath } from "node:url";
 
 const here = dirname(fileURLToPath(import.meta.url));
 
-export const MANIFESTS = { requests: { edition: 3, retries: "requests" }, functions: { edition: 3 } };
-
 function installedPackages() {
   const list = process.env.TROUPE_TEST_PACKAGES ?? execFileSync(join(here, "../services/packages.sh"), { encoding: "utf8" });
   return resolve(dirname(list.trim().split("\n").at(-1)), "node_modules");
@@ -28,14 +26,13 @@ test("payments", () => {
 
 /**
  * @param {import("./scenarios.mjs").Scenario[]} scenarios
- * @param {{ troupe: string, rules: keyof MANIFESTS, set: "plain" | "sdk" }} options
+ * @param {{ troupe: string, set: "plain" | "sdk" }} options
  */
-export function runScenarios(scenarios, { troupe, rules, set }) {
+export function runScenarios(scenarios, { troupe, set }) {
   const directory = mkdtempSync(join(tmpdir(), "troupe-retries-"));
   try {
     cpSync(join(here, "project"), directory, { recursive: true });
     if (set === "sdk") symlinkSync(installedPackages(), join(directory, "node_modules"));
-    writeFileSync(join(directory, "troupe.project.json"), JSON.stringify(MANIFESTS[rules]));
     writeFileSync(join(directory, "scenarios.json"), JSON.stringify(scenarios));
     const file = join(directory, "payments.test.js");
     writeFileSync(file, testFile(set));

@@ -1,5 +1,5 @@
 import { FinalError, actor, saga, service, sleep, spawn, step, until, workflow } from "troupe";
-import { get, post, request } from "../client.js";
+import { bearer, get, post, request, soon } from "../client.js";
 
 const impatiently = (path, body) => post(path, body, { signal: AbortSignal.timeout(5000) });
 
@@ -23,6 +23,22 @@ export const Counter = workflow(() => {
   let number = 0;
   return step("bill", () => impatiently("bills", { number: ++number }));
 });
+
+export const Changing = workflow(part => {
+  let tries = 0;
+  return step("send", () => {
+    const changed = String(++tries);
+    const padding = ".".repeat(9000);
+    const bodies = { time: { at: Date.now() }, middle: { text: padding + changed + padding } };
+    const options = { account: { headers: { account: changed } }, token: bearer(changed), attempt: { headers: { "x-attempt": changed } } };
+    return post("mails", bodies[part], { ...options[part], ...soon() });
+  });
+});
+
+export const Login = workflow(() => step("charge", async () => {
+  const { token } = await post("tokens", { grant_type: "client_credentials" });
+  await post("charges", {}, bearer(token));
+}));
 
 export const Outbox = workflow(() => {
   const names = ["ann"];
@@ -60,6 +76,10 @@ export const Replace = workflow(method => saga(async () => {
   await step("end", () => request(method, "old", {}));
 }));
 
+export const Stars = workflow(() => step("stars", () => get("stars")).catch(error => error.status));
+
+export const Remove = workflow(() => step("remove", () => request("DELETE", "file")).catch(error => error.status));
+
 export const Extract = workflow(options => step("extract", async () => JSON.parse((await post("model")).text), options));
 
 export const Poll = workflow(() => step("job", async () => {
@@ -81,6 +101,25 @@ export const Names = workflow(async () => {
   }
 });
 
+export const Guests = workflow(async () => {
+  await Promise.allSettled(["ann", "bob"].map(async guest => step("invite", () => post("mails", { guest }))));
+});
+
+async function apologise() {
+  for (const guest of ["ann", "bob"]) {
+    try {
+      await step("apology", () => post("apologies", { guest }));
+    } catch {
+      continue;
+    }
+  }
+}
+
+export const Party = workflow(() => saga(async () => {
+  await step("room", () => post("rooms"), { undo: apologise });
+  await sleep("1d");
+}));
+
 export const Mutating = workflow(() => step("pay", () => {
   const order = { cents: 1 };
   const paid = service("Bank").pay(order);
@@ -98,6 +137,22 @@ export const Payroll = actor(class {
   async check() {
     await get("members");
     throw new Error("members only");
+  }
+});
+
+export const Payouts = actor(class {
+  pay(names) {
+    return step("pay", async () => {
+      if (names.length === 0) throw new FinalError("nobody to pay");
+      for (const name of names) await post("transfers", { name });
+    }, { key: "march" });
+  }
+});
+
+export const Ledger = actor(class {
+  async book() {
+    const { rate } = await get("rate");
+    await post("entries", { cents: rate.cents });
   }
 });
 

@@ -1,9 +1,10 @@
-// The rules of `"retries": "requests"`, one situation at a time. tests/retries combines them at random.
+// The rules of retries, one situation at a time. tests/retries combines them at random.
 
 import { serve } from "../mocks.js";
-import { SILENT, paths, run } from "../runs.js";
+import { SILENT, endOf, paths, run } from "../runs.js";
 import {
-  Classified, Counter, Deadline, Export, Extract, Mutating, Names, Outbox, Payroll, Poll, Racing, Reminder, Replace, Reroute, Signed, Tenant, TopUp,
+  Changing, Classified, Counter, Deadline, Export, Extract, Guests, Ledger, Login, Mutating, Names, Outbox, Party, Payouts, Payroll, Poll, Racing,
+  Reminder, Remove, Replace, Reroute, Signed, Stars, Tenant, TopUp,
 } from "./workers.js";
 
 const distinct = (requests, field) => new Set(requests.map(request => request[field])).size;
@@ -51,6 +52,28 @@ describe("a function that runs again", () => {
     expect([worker.result, requests.length]).toEqual([{ id: "found" }, 1]);
   });
 
+  test.each(["middle", "account", "token"])("is stopped before it sends a write with another %s", async part => {
+    const { worker, requests } = await run(Changing, part, [SILENT]);
+    expect([worker.error.code, requests.length]).toEqual(["E0364", 1]);
+  });
+
+  test.each(["time", "attempt", "nothing"])("repeats a write with its key if only this differs: %s", async part => {
+    const { worker, requests } = await run(Changing, part, [SILENT]);
+    expect([endOf(worker), worker.unresolved, requests.length, distinct(requests, "key")]).toEqual(["completed", [], 2, 1]);
+  });
+
+  test("replaces an expired token although its issuer honours keys", async () => {
+    const worker = new Login();
+    let expired;
+    await serve(worker, ({ path, key, headers }, count) => {
+      if (path === "tokens") return { body: { token: `token-${key}` } };
+      expired ??= headers.authorization;
+      return count === 2 ? 429 : headers.authorization === expired ? 401 : 200;
+    });
+    await worker.advance("1h");
+    expect(endOf(worker)).toBe("completed");
+  });
+
   test("is stopped if it leaves out a write in doubt", async () => {
     const { worker, requests } = await run(Outbox, undefined, [SILENT]);
     expect(worker.error.code).toBe("E0364");
@@ -93,6 +116,16 @@ describe("a function that runs again", () => {
   });
 });
 
+test("a refusal before any write does not end the doubt about a keyed step whose journal was too long to store", async () => {
+  const payouts = new Payouts();
+  const requests = await serve(payouts, (_, count) => (count === 1 ? { body: { receipt: ".".repeat(200_000) } } : SILENT));
+  await payouts.processMessage({ type: "pay", args: [["ann", "bob"]] });
+  await payouts.cancel();
+  await expect(payouts.remote.pay([])).rejects.toThrow("nobody to pay");
+  await payouts.processMessage({ type: "pay", args: [["ann", "bob"]] });
+  expect([payouts.error?.code, requests.length]).toEqual(["E0362", 2]);
+});
+
 test.each([true, false])("a loop around `Promise.race` sends a slow write with one key (in a step: %s)", async isInStep => {
   const { worker, requests } = await run(Racing, isInStep, [SILENT]);
   expect([worker.status, distinct(requests, "key")]).toEqual(["completed", 1]);
@@ -121,6 +154,16 @@ describe("a refusal needs proof", () => {
     expect((await run(Replace, "POST", [200, answer])).worker.status).toBe("completed");
   });
 
+  test("so a `catch` around a step does not see throttling with 403", async () => {
+    const { worker, requests } = await run(Stars, undefined, [{ status: 403, headers: { "x-ratelimit-remaining": "0" } }, { body: { stars: 5 } }]);
+    expect([endOf(worker), worker.result, requests.length]).toEqual(["completed", { stars: 5 }, 2]);
+  });
+
+  test("or the 404 of a resent DELETE", async () => {
+    const { worker, requests } = await run(Remove, undefined, [504, 404]);
+    expect([worker.error.code, requests.length]).toEqual(["E0362", 2]);
+  });
+
   test("and a step can classify an error itself", async () => {
     const { worker, requests } = await run(Classified, undefined, [423]);
     expect([worker.status, requests.length]).toEqual(["completed", 2]);
@@ -136,6 +179,24 @@ test.each([[{}, 2], [{ "idempotent-replayed": "true" }, 3]])("`resend` renews a 
 test("a name can be used again unless that may repeat a write, which no `catch` can hide", async () => {
   const { worker, requests } = await run(Names, undefined, []);
   expect([worker.error.code, paths(requests)]).toEqual(["E0363", ["together", "together", "read", "read", "write"]]);
+});
+
+test("a step that a caught error has skipped during a cancellation is reported", async () => {
+  const { worker, requests } = await run(Party, undefined, [], "1m");
+  await worker.cancel();
+  expect([worker.status, paths(requests), worker.unresolved]).toEqual(["cancelled", ["rooms", "apologies"], [expect.stringContaining("it was skipped")]]);
+});
+
+test("steps of one name that begin together are all performed", async () => {
+  const { worker, requests } = await run(Guests, undefined, []);
+  expect([endOf(worker), worker.unresolved, requests.map(({ body }) => JSON.parse(body).guest)]).toEqual(["completed", [], ["ann", "bob"]]);
+});
+
+test("a bug after only a read makes a message without a caller a dead letter", async () => {
+  const ledger = new Ledger();
+  const requests = await serve(ledger, () => 200);
+  await ledger.processMessage({ type: "book", args: [] });
+  expect([ledger.status, ledger.deadLetters.length, paths(requests)]).toEqual(["waiting", 1, ["rate"]]);
 });
 
 test("the error of a method that has only read reaches its caller", async () => {

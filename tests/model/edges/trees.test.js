@@ -1,4 +1,6 @@
-import { Charge } from "./unless.js";
+// The retries of a command tree, as a mock sees them.
+
+import { Charge } from "./trees.js";
 
 test.each([["an error", refuse(503)], ["a timeout", undefined]])("a mock gets the retry after %s of a call with `unless`", async (_, first) => {
   const replies = [first, "paid"];
