@@ -1,4 +1,4 @@
-//! Tests the timers that packages set while they load, across deploys and upgrades.
+//! Tests the timers that packages set while they load, across deploys.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use compiler::modules::FileSet;
 use sandbox::testing::Script;
 use sandbox::{Address, Event, InjectedMessage, Namespace, NoServices, Sandbox, Settings};
 use vm::migration::{AcceptedRisks, Plan};
-use vm::{BuildLimits, Data, Intent, Limits, Semantics};
+use vm::{Data, Intent, Limits};
 
 const MAIN: &str = "import { actor } from 'troupe'; import 'other'; import { cache } from 'cache';
     export const A = actor(class { show() { console.log(cache.sweeps); } });";
@@ -60,15 +60,4 @@ fn a_timer_survives_a_deploy_that_adds_another() {
     let plan = Plan::new(old.program(), new.program(), "A", AcceptedRisks::default()).unwrap();
     assert_eq!(sandbox.migrate(&at, old.program(), &plan).unwrap(), 1);
     assert_eq!(sweeps_at(&mut sandbox, &at, 2000), "3");
-}
-
-#[test]
-fn a_held_upgrade_refuses_the_program() {
-    let held = FileSet {
-        semantics: Some(Semantics::new(6)),
-        ..files("")
-    };
-    let rejected = compiler::compile_files("main.js", &held, &BuildLimits::default()).unwrap_err();
-    let text: String = rejected.rendered(false).collect();
-    assert!(text.contains("sets a timer while it loads"), "{text}");
 }

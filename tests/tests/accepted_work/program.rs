@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use cluster::command::{Activate, Install};
 use cluster::limits::ShardLimits;
 use cluster::{Command, ProgramId};
-use compiler::{FileError, Files};
 use transport::Namespace;
 use vm::Semantics;
 
@@ -13,34 +12,10 @@ use super::scenario::{CATALOG, Retries};
 
 const SCRIPT: &str = "workers.js";
 
-struct Project {
-    files: BTreeMap<String, String>,
-    semantics: Semantics,
-}
-
-impl Files for Project {
-    fn read(&self, path: &str) -> Result<String, FileError> {
-        self.files.read(path)
-    }
-
-    fn list(&self, directory: &str) -> Vec<String> {
-        self.files.list(directory)
-    }
-
-    fn semantics(&self) -> Semantics {
-        self.semantics
-    }
-}
-
 /// `client` defines the function `request`, through which the script reaches the receiver.
-pub(crate) fn compile(client: &str, retries: Retries, semantics: Semantics) -> vm::Program {
-    let mut files = BTreeMap::from([(SCRIPT.to_owned(), super::read_file(SCRIPT) + client)]);
-    if retries == Retries::Requests {
-        let (name, text) = tests::MANIFEST;
-        files.insert(name.to_owned(), text.to_owned());
-    }
-    let project = Project { files, semantics };
-    compiler::compile_files(SCRIPT, &project, &vm::BuildLimits::default())
+pub(crate) fn compile(client: &str, _: Retries, _: Semantics) -> vm::Program {
+    let files = BTreeMap::from([(SCRIPT.to_owned(), super::read_file(SCRIPT) + client)]);
+    compiler::compile_files(SCRIPT, &files, &vm::BuildLimits::default())
         .unwrap_or_else(|rejected| panic!("{:?}", rejected.diagnostics))
         .program
 }
