@@ -15,8 +15,7 @@ node=$(head -n 1 <<<"$nodes")
 inside() { docker exec --interactive "$node" "$@"; }
 field() { inside jq --raw-output "$1"; }
 
-inside sh -c 'mkdir -p /tmp/trip && cat >/tmp/trip/troupe.project.json' <examples/tracing/troupe.project.json
-inside sh -c 'cat >/tmp/trip/trip.ts && troupe deploy /tmp/trip/trip.ts' <examples/tracing/trip.ts
+inside sh -c 'cat >/tmp/trip.ts && troupe deploy /tmp/trip.ts' <examples/tracing/trip.ts
 key=trip-$(date +%s)
 message=$(inside troupe start Trip --key "$key" --output json </dev/null | field .message)
 # Once it is paid, the run waits for the traveller, which does not exist before.
