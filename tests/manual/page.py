@@ -12,7 +12,6 @@ from markdown import Block, Command, blocks_of, commands_of
 from shell import Outcome, Shell, contains, has_lines
 from testbed import HOST, ROOT, Failure, Testbed, environment, plain_request, until
 
-MANIFEST = '{ "edition": 3, "retries": "requests" }\n'
 # A reader runs these commands in another terminal.
 SERVER = re.compile(r"troupe (dev|node)\b(?!.*(--print-config|&))")
 
@@ -87,9 +86,6 @@ class Page:
         path = Path(self.run("pwd").strip(), name)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
-
-    def use_new_project_rules(self) -> None:
-        self.write("troupe.project.json", MANIFEST)
 
     def run(self, line: str, status: int = 0) -> str:
         """Runs a command of the test, and returns its standard output."""

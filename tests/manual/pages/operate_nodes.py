@@ -51,7 +51,6 @@ def await_ready(port: int, query: str = "") -> None:
 
 
 def deploy(page: Page, source: str, name: str = "worker.js") -> None:
-    page.use_new_project_rules()
     page.write(name, source)
     page.run(f"troupe deploy {name}")
 

@@ -91,7 +91,7 @@ def fixture(name: str, **parts: str) -> str:
 
 
 def write_manifest(page: Page, fields: str) -> None:
-    page.write("troupe.project.json", f'{{ "name": "shop", "edition": 3, "retries": "requests", {fields} }}')
+    page.write("troupe.project.json", f'{{ "name": "shop", {fields} }}')
 
 
 def start(page: Page, instance: str, value: object = None) -> None:

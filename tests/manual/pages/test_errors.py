@@ -13,7 +13,7 @@ import shlex
 from dataclasses import dataclass, field, replace
 
 from markdown import blocks_of
-from page import MANIFEST, Page, covers
+from page import Page, covers
 from shell import Outcome
 from testbed import ROOT
 
@@ -31,6 +31,7 @@ WITHOUT_OUTPUT = {
     "E0315": "only a stored worker can be damaged",
     "E0319": "only a node computes labels",
     "E0352": "needs a restart with a second script",
+    "E0360": "only a stored program causes it",
     "E0380": "a node searches for deadlocks",
     "E0406": "needs hundreds of nested brackets",
     "E0407": "needs megabytes of source",
@@ -57,7 +58,6 @@ FILES = {
         "node_modules/dayjs/index.js": """
             module.exports = () => { const now = new Date(); return { year: () => now.getFullYear() }; };"""
     },
-    "W0053": {MANIFEST_FILE: MANIFEST},
 }
 
 INPUTS = {
@@ -66,7 +66,6 @@ INPUTS = {
     "W0041": "Order #7",
     "W0043": {"born": 1990},
     "W0044": [{"id": 1}, {"id": 2}],
-    "W0050": {"plan": "basic"},
     "W0057": {"due": "2000-01-01T00:10:00Z"},
 }
 
@@ -80,12 +79,7 @@ MESSAGES = {
     "W0013": '"entry"',
     "W0015": '{"type":"prepare","args":[3]}',
     "W0019": '["lamp","desk"]',
-    "W0027": '{"id":7}',
-    "W0028": '{"id":7}',
-    "W0029": '{"id":7}',
     "W0035": '{"cents":900}',
-    "W0042": '{"type":"buy","args":[["lamp"]]}',
-    "W0048": '{"type":"paid","args":[{"id":7,"cents":900}]}',
     "W0049": '{"type":"add","args":[7]}',
     "W0054": '{"type":"post","args":["ann","hello"]}',
     "W0055": '{"type":"withdraw","args":[]}',
@@ -189,11 +183,9 @@ def final_status(outcome: Outcome) -> str:
 
 def check_kind_of_worker(page: Page, example: Project, remedy: Project) -> None:
     introduction = page.text.partition("**What happened.**")[0].partition("\n")[2].strip()
+    is_about_trees = "[command trees](../guides/trees.md)" in introduction
     for script in (example.script, remedy.script):
-        assert introduction or "act(" not in script, "use a workflow or an actor, or say which workers cause the error"
-        is_tree = "act(" in script and "async " not in script and "act(class" not in script
-        is_about_trees = "[command trees](../guides/trees.md)" in introduction
-        assert is_tree == is_about_trees, f'use an async worker, or start the page with "{TREES_ONLY} cause this"'
+        assert ("act(" in script) == is_about_trees, f'use a workflow, or start the page with "{TREES_ONLY} cause this"'
 
 
 def check_example(page: Page, example: Project) -> None:
@@ -239,28 +231,11 @@ def import_outside_the_root(page: Page) -> None:
     assert '"result":1990' in page.run("cd .. && troupe run project/example.js")
 
 
-# The mail fails once, so the saga is undone and retried.
-RETRIED_SAGA = """"use edition 2";
-export const Bank = act(class { charge(id) {} refund(id) {} });
-export const Mail = act(class {
-  async confirm(id) { await sleep(1); if (!this.isUp) { this.isUp = true; throw new Error("busy"); } }
-});
-export const Order = act(async () => {
-  const bank = remote(Bank, "main"), mail = remote(Mail, "main"), id = 7;
-  BODY
-});
-"""
-
-
-@covers("docs/errors/E0360.md")
-def ambiguous_retry(page: Page) -> None:
-    before, after = sides_of(page.take("bank.refund(id)"))
-    outcome = run(page, Project({"example.js": RETRIED_SAGA.replace("BODY", before)}))
-    assert "E0360" in outcome.stderr and final_status(outcome) == "suspended", outcome
-    outcome = run(page, Project({"example.js": RETRIED_SAGA.replace("BODY", after)}))
-    requests = re.findall(r'"to":"Bank/main","message":\{"type":"(\w+)"', outcome.stdout)
-    assert requests == ["charge", "refund", "charge"] and final_status(outcome) == "completed", outcome
-    example_and_remedy(page)
+@covers("docs/errors/E0127.md")
+def act_without_a_tree(page: Page) -> None:
+    example, remedy = projects_of(page)
+    check_example(page, example)
+    check_remedy(page, remedy)
 
 
 def start_node(page: Page, example: Project) -> None:
@@ -333,5 +308,5 @@ def index(page: Page) -> None:
     assert "Hello, guest" in page.run_block("troupe run example.js")
 
 
-for other in TEXTS.keys() - {"E0123", "E0319", "E0360", "E0380", "E0430"}:
+for other in TEXTS.keys() - {"E0123", "E0127", "E0319", "E0380", "E0430"}:
     covers(f"docs/errors/{other}.md")(example_and_remedy)

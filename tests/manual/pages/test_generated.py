@@ -19,7 +19,6 @@ export const Order = workflow(async () => {
 
 @covers("docs/reference/commands.md")
 def commands(page):
-    page.use_new_project_rules()
     page.write("order.ts", ORDER)
     page.run("troupe dev order.ts")
     page.run("troupe start Order --key 1")

@@ -5,8 +5,6 @@ from typing import Any
 
 from page import Page, covers
 
-PROJECT = {"name": "shop", "edition": 3, "retries": "requests"}
-
 
 def start_empty_node(page: Page) -> None:
     """Unlike a node that watches scripts, this one deploys only when the test asks."""
@@ -25,7 +23,7 @@ def bank(*methods: str) -> str:
 
 @covers("docs/guides/deploys.md")
 def deploys(page: Page) -> None:
-    page.write("troupe.project.json", json.dumps({**PROJECT, "entries": ["account.js", "order.js"]}))
+    page.write("troupe.project.json", json.dumps({"name": "shop", "entries": ["account.js", "order.js"]}))
     page.write("account.js", EURO_ACCOUNT)
     page.write("order.js", order_returning(1))
     start_empty_node(page)
@@ -51,7 +49,6 @@ def deploys(page: Page) -> None:
 def check_upgrade(page: Page) -> None:
     page.stop_server()
     page.run("mkdir plans && cd plans")
-    page.use_new_project_rules()
     plan = page.take("export const Plan")
     page.write("plan.js", plan)
     page.write("bank.js", bank("charges = [];", "charge(customer, cents) { this.charges.push(cents); }"))
@@ -81,7 +78,6 @@ def order_returning(value: int) -> str:
 
 @covers("docs/guides/migration.md")
 def migration(page: Page) -> None:
-    page.use_new_project_rules()
     orders = page.take("// orders.js")
     page.write("orders.js", orders)
     page.write("bank.js", bank("charge(cents) {}", "screen() { this.screened = true; }"))
@@ -102,9 +98,63 @@ def migration(page: Page) -> None:
     assert state_of(page, "Bank", "default") == {"screened": True}
 
 
+@covers("docs/reference/migration-rules.md")
+def migration_rules(page: Page) -> None:
+    diffs = {name: page.take(excerpt) for name, (excerpt, _) in MIGRATIONS.items()}
+    start_empty_node(page)
+    page.write("bank.js", bank("charge() {}", "refund(id, reason) { this.reason = reason; }"))
+    page.run("troupe deploy bank.js")
+    deploy_sides(page, diffs, removed="+")
+    page.run("troupe call Account/1 deposit 5")
+    for name in ("Refund", "Variables", "Plans", "Stages"):
+        page.run(f"troupe start {name} --key 1")
+    page.wait_for("troupe get Refund/1", "until")
+    deploy_sides(page, diffs, removed="-")
+
+    page.run("troupe call Account/1 deposit 5")
+    assert state_of(page, "Account", "1") == {"balance": 10, "deposits": 1}
+    page.run("troupe cancel Refund/1")
+    page.wait_for("troupe get Bank/default", "unpaid")
+    assert finish(page, "Variables")["currency"] == "EUR"
+    assert finish(page, "Plans") == {"cents": 1200, "seen": ["ann"]}
+    assert finish(page, "Stages") == ["packed", "shipped"]
+
+
+def deploy_sides(page: Page, diffs: dict[str, str], removed: str) -> None:
+    """Deploys each diff without its added or its removed lines. The run of `Stages` cannot migrate."""
+    for name, diff in diffs.items():
+        side = "".join(line[1:] for line in diff.splitlines(keepends=True) if line[0] != removed)
+        page.write(f"{name}.js", MIGRATION_IMPORTS + MIGRATIONS[name][1].replace("DIFF", side))
+        page.run(f"troupe deploy {name}.js --migrate")
+
+
+def finish(page: Page, name: str) -> Any:
+    page.run(f"troupe call {name}/1 pay")
+    return page.get(f"/v1/workers/{name}/instances/1/result?wait=60000")["result"]
+
+
+def payable(name: str, statements: str) -> str:
+    run = f"async run() {{\n{statements}\n}}"
+    return f"export const {name} = workflow(class {{\npaid = false;\n{run}\npay() {{ this.paid = true; }}\n}});\n"
+
+
+MIGRATION_IMPORTS = 'import { actor, saga, service, step, until, workflow } from "troupe";\n'
+REFUND = 'const bank = service("Bank"), id = 7; await saga(async () => {\nDIFF});'
+PLANS = 'const plan = PLANS.pro; seen.add("ann"); await until(() => this.paid); return { ...plan, seen: [...seen] };'
+STAGES = "const log = []; for (const it of STAGES) if (log.push(it) === 1) await until(() => this.paid); return log;"
+
+# For each worker, an excerpt of its diff, and the script around it.
+MIGRATIONS = {
+    "Account": ("deposits = 0", "export const Account = actor(class {\nDIFF});"),
+    "Refund": ('"unpaid"', payable("Refund", REFUND)),
+    "Variables": ("const placed", payable("Variables", "DIFF")),
+    "Plans": ("const PLANS", "DIFF" + payable("Plans", PLANS)),
+    "Stages": ("const STAGES", "DIFF" + payable("Stages", STAGES)),
+}
+
+
 @covers("docs/guides/resume.md")
 def resume(page: Page) -> None:
-    page.use_new_project_rules()
     fixed = BROKEN_ORDER.replace("charge.receipt.id", "charge.id")
     page.write("order.ts", BROKEN_ORDER)
     page.write("order-fixed.ts", fixed)

@@ -35,7 +35,6 @@ export const Quote = workflow(async () => Prices.quote("pears"));
 @covers("docs/guides/sdk-python.md")
 def python_sdk(page: Page) -> None:
     use_python_sdk(page)
-    page.use_new_project_rules()
     shop, prices = blocks_of((ROOT / "docs/guides/services.md").read_text())[:2]
     page.write("shop.js", shop.text)
     page.write("prices.py", prices.text)
@@ -83,7 +82,6 @@ await host.close();
 @covers("docs/guides/sdk-typescript.md")
 def typescript_sdk(page: Page) -> None:
     use_npm(page)
-    page.use_new_project_rules()
     ignored = shutil.ignore_patterns("node_modules", "dist", "tests")
     shutil.copytree(SDK, page.directory / "troupe/sdk/typescript", ignore=ignored)
     page.write("package.json", '{ "type": "module" }')
@@ -135,7 +133,6 @@ def postgresql(page: Page) -> None:
         build_typescript_sdk(page)
         link_packages(page, "pg", source=DRIVERS)
         link_packages(page, "tsx")
-        page.use_new_project_rules()
         page.write("package.json", '{ "type": "module" }')
         page.write("orders.ts", page.take("new pg.Pool"))
         page.write("save.js", SAVE)

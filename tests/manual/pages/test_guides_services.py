@@ -44,7 +44,6 @@ def post(page: Page, url: str, body: str, *options: str) -> int:
 def services(page: Page) -> None:
     use_python_sdk(page)
     link_packages(page, "@nats-io/transport-node")
-    page.use_new_project_rules()
     page.write("shop.js", page.take("// shop.js"))
     page.write("prices.py", page.take("# prices.py"))
     bus = page.testbed.start_nats().url
@@ -147,7 +146,6 @@ def secrets(page: Page) -> None:
 
 @covers("docs/guides/webhooks.md")
 def callbacks(page: Page) -> None:
-    page.use_new_project_rules()
     with web_server({"page": "checkout"}) as (host, requests):
         page.write("order.js", page.take("notify_url", {"https://pay.example.com": f"http://{host}"}))
         page.run("troupe dev order.js")

@@ -7,12 +7,12 @@ from datetime import date
 from pathlib import Path
 
 from page import Page, covers
-from testbed import ROOT
+from shell import contains
+from testbed import ROOT, tool
 
 
 @covers("docs/guides/workflows.md")
 def workflows(page: Page) -> None:
-    page.use_new_project_rules()
     for name in ("Approval", "Cart", "Shipment", "Basket"):
         page.write(f"{name.lower()}.js", page.take(f"export const {name}"))
     page.run_tests(WORKFLOW_TESTS)
@@ -86,14 +86,69 @@ def trees(page: Page) -> None:
     page.stop_server()
 
     page.run("mkdir own && cd own")
-    page.use_new_project_rules()
-    workers = [page.take(f"export const {name}") for name in ("Counter", "Order", "Trip")]
-    page.write("trees.js", "\n".join(['"use edition 2";', *workers]))
+    for name in ("Counter", "Checkout", "Order", "Trip"):
+        page.write(f"{name.lower()}.js", page.take(f"export const {name}"))
     page.run_tests(TREE_TESTS)
+    check_tree_types(page)
+    check_unresolved_side_effects(page)
+
+
+def check_tree_types(page: Page) -> None:
+    page.write("services.d.ts", page.take("declare const LedgerService"))
+    page.write("ledger.ts", LEDGER)
+    page.run("troupe types > troupe.d.ts")
+    flags = "--noEmit --strict --skipLibCheck --target es2022 --lib esnext --moduleDetection force"
+    page.run(f"{tool('typescript.sh')} {flags} troupe.d.ts services.d.ts ledger.ts")
+
+
+LEDGER = """
+import { act, call, readState, send, sequence } from "troupe";
+
+export const Transfer = act((self, { complete }) => sequence(() => [
+  // @ts-expect-error
+  send(LedgerService, { type: "EXECUTE_TRANSFER", amount: "5" }),
+  call(LedgerService, { type: "EXECUTE_TRANSFER", amount: 5 }, reply =>
+    complete(readState(reply, ({ entry }) => entry.toFixed()))),
+]));
+"""
+
+
+def check_unresolved_side_effects(page: Page) -> None:
+    """Cancels a trip whose hotel refuses the undo, while its flight is being booked."""
+    page.write("trip.js", UNRESOLVED_TRIP)
+    page.run("troupe dev trip.js")
+    page.run("troupe start Trip --key 7")
+    page.wait_for("troupe get Trip/7", "Flight")
+    page.run("troupe cancel Trip/7")
+    page.wait_for("troupe get Trip/7", "cancelled")
+    report = page.run("troupe get Trip/7")
+    for line in page.take("undo failed at").splitlines():
+        assert contains(report, line), report
+
+
+# The page shows the lines 2 and 3.
+UNRESOLVED_TRIP = """\
+export const Trip = act(() => saga(() => sequence(() => [
+  compensate(noop(), call(Hotel, { type: "cancel" })),
+  compensate(call(Flight, { book: 7 }), call(Flight, { cancel: 7 })),
+])));
+import { FinalError, actor } from "troupe";
+export const Hotel = actor(class { cancel() { throw new FinalError("the hotel refuses"); } });
+"""
 
 
 TREE_TESTS = """
-import { Counter, Order, Trip } from "./trees.js";
+import { Checkout } from "./checkout.js";
+import { Counter } from "./counter.js";
+import { Order } from "./order.js";
+import { Trip } from "./trip.js";
+
+test("a tree gets the result of a workflow in its file", async () => {
+  const checkout = new Checkout();
+  await checkout.answer("Bank", { charge: cents => `charged ${cents}` });
+  await checkout.processMessage({ type: "order", cents: 500 });
+  expect(checkout.result).toBe("charged 500");
+});
 
 test("a counter adds up", async () => {
   const counter = new Counter();
@@ -131,7 +186,6 @@ test("an unpaid trip is undone in reverse order", async () => {
 
 @covers("docs/guides/schedules.md")
 def schedules(page: Page) -> None:
-    page.use_new_project_rules()
     page.write("digest.js", page.take("export const Digest"))
     page.run_tests(DIGEST_TEST)
 
@@ -175,7 +229,6 @@ test("a digest is mailed on Mondays until the user unsubscribes", async () => {
 
 @covers("docs/guides/reactive.md")
 def reactive(page: Page) -> None:
-    page.use_new_project_rules()
     page.write("worth.js", page.take("// worth.js"))
     page.run_tests(page.take("goal.setSource") + GOAL_TEST)
 

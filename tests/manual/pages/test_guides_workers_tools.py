@@ -52,7 +52,6 @@ def modules(page: Page) -> None:
         import { inEuros } from "../lib/money";
         export const Order = workflow(async cents => inEuros(cents));"""
     request["modules"][0]["source"] = "export const inEuros = cents => cents / 100;"
-    request["modules"].append({"name": "troupe.project.json", "source": '{ "edition": 3, "retries": "requests" }'})
     page.write("request.json", json.dumps(request))
     page.write("prices.js", PRICES)
     page.run("troupe dev prices.js")
@@ -63,7 +62,6 @@ def modules(page: Page) -> None:
 
 @covers("docs/guides/editors.md")
 def editors(page: Page) -> None:
-    page.use_new_project_rules()
     page.run_block("troupe types")
     page.write("tsconfig.json", page.take("compilerOptions"))
     order = page.take("export const Order")
@@ -84,7 +82,6 @@ def editors(page: Page) -> None:
 
 @covers("docs/guides/testing.md")
 def testing(page: Page) -> None:
-    page.use_new_project_rules()
     page.write("counter.js", COUNTER)
     page.run_tests(page.take("// counter.test.js"), "counter.test.js")
     page.write("shop.js", SHOP)
@@ -169,7 +166,6 @@ export const Order = workflow(async () => {
 
 @covers("docs/guides/past.md")
 def past(page: Page) -> None:
-    page.use_new_project_rules()
     bank = page.take("// bank.js")
     page.write("bank.js", bank)
     page.run("troupe dev bank.js")

@@ -23,7 +23,6 @@ from testbed import HOST, ROOT, plain_request, tool, until
 def operations(page: Page) -> None:
     add_to_path(page, tool("nats.sh"))
     page.run(f"export TROUPE_ROUND_TRIP_MS={ROUND_TRIP_MS} TROUPE_SHARDS=4")
-    page.use_new_project_rules()
     page.write("counter.js", COUNTER)
     cluster_on_one_machine(page)
     stop_jobs(page)
@@ -136,14 +135,14 @@ def storage(page: Page) -> None:
 
 @covers("docs/operate/upgrade.md")
 def upgrade(page: Page) -> None:
-    """Starts from the data of `531bb650`. tests/operations/rollback.py also returns to its binary."""
-    page.run(f"tar -xf {ROOT / 'tests/released/format-5-semantics-6/edition-1-killed.tar.xz'}")
+    """Starts from the data of `cb662db7`. tests/operations/rollback.py also returns to its binary."""
+    page.run(f"tar -xf {ROOT / 'tests/released/format-5-semantics-7/data.tar.xz'} ./node-killed")
     page.run("export TROUPE_HOLD_UPGRADE=true")
-    page.run("troupe node --cluster released --data node-1")
-    assert output_of(page, "troupe cluster semantics")["semantics"] == 6
+    page.run("troupe node --cluster released --data node-killed/node-1")
+    assert output_of(page, "troupe cluster semantics")["semantics"] == 7
 
     status, finalize = commands(page, "cluster finalize")
     assert "held" in page.execute(status, 0).stdout
     page.execute(finalize, 0)
-    assert output_of(page, "troupe cluster semantics")["semantics"] == 7
+    assert output_of(page, "troupe cluster semantics")["semantics"] == 8
     assert "held" not in page.run("troupe cluster semantics")

@@ -15,7 +15,7 @@ FIXTURES = ROOT / "tests/manual/pages/fixtures/reference"
 def command_trees(page):
     """Makes a worker of each command, named for its position, and followed by a report of the state."""
     frame = page.take("export const Order")
-    script = '"use edition 2";\n' + page.take("export const Parcel") + page.take("export const Worth")
+    script = page.take("export const Parcel") + page.take("export const Worth")
     script += "export const Trip = act(() => waitFor(() => true));\n"
     commands = []
     for block in page.blocks:
@@ -30,7 +30,6 @@ def command_trees(page):
 
 @covers("docs/reference/options.md")
 def options(page):
-    page.use_new_project_rules()
     page.write("limits.js", page.take("limit: { runs: 5 }"))
     page.write("labels.js", page.take("labels: order"))
     page.write("budget.js", page.take("budget: 50").replace("Report", "Lines"))
@@ -104,7 +103,7 @@ def intl(page):
 def crypto(page):
     secret = "a-signing-key-for-this-test"
     page.write("signer.js", page.take("export const Signer"))
-    manifest = {"edition": 3, "retries": "requests", "variables": {"SIGNING_KEY": {"secret": "signing"}}}
+    manifest = {"variables": {"SIGNING_KEY": {"secret": "signing"}}}
     page.write("troupe.project.json", json.dumps(manifest))
     page.write(".env", f"SIGNING_KEY={secret}\n")
     page.run("troupe dev signer.js")

@@ -13,7 +13,6 @@ FIXTURES = ROOT / "tests/manual/pages/fixtures/reference"
 
 
 def write_readme_workers(page):
-    page.use_new_project_rules()
     blocks = blocks_of((ROOT / "README.md").read_text())
     for name in ("Counter", "Order"):
         [source] = [block.text for block in blocks if f"export const {name} " in block.text]
@@ -126,7 +125,6 @@ asyncio.run(main())
 
 @covers("docs/reference/service-socket.md")
 def service_socket(page):
-    page.use_new_project_rules()
     page.write("payment.ts", PAYMENT)
     page.run("troupe dev payment.ts")
     page.run("troupe start Payment --key 1")

@@ -60,7 +60,6 @@ def workflow_of(name: str, body: str) -> str:
 
 @covers("docs/start/model.md")
 def model(page: Page) -> None:
-    page.use_new_project_rules()
     page.write("order.ts", page.take("export const Order"))
     page.write("subscription.ts", page.take("export const Subscription"))
     bodies = {name: page.take(excerpt) for name, excerpt in FRAGMENTS.items()}
@@ -106,7 +105,6 @@ def decide_about_requests(page: Page) -> None:
 
 @covers("docs/start/temporal.md")
 def temporal(page: Page) -> None:
-    page.use_new_project_rules()
     page.write("subscription.ts", page.take("export const Subscription"))
     page.run_tests((FIXTURES / "temporal.js").read_text(), "temporal.test.js")
 
