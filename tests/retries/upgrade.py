@@ -19,7 +19,7 @@ from check import activate_semantics, resume
 from nodes import CLUSTER, SERVICES, Bus, Node, WebServer, instance, read_headers, until, written_headers
 from steps import method
 
-SOURCE = Path(__file__).with_suffix(".js")
+RESENDING = {"name": "troupe.project.json", "source": '{"edition": 3, "retries": "requests"}'}
 ANSWER = {"action": "answer", "value": "done"}
 RESEND = {"action": "resend"}
 
@@ -75,13 +75,15 @@ class Upgrade(unittest.TestCase):
                 node.stop()
 
     @classmethod
-    def deploy(cls, build, **options):
-        source = SOURCE.read_text(encoding="utf-8").replace("process.env.BUILD", json.dumps(build))
-        cls.client.post("/v1/programs", {"files": [{"name": "upgrade.js", "source": source}], **options})
+    def deploy(cls, name, build, **options):
+        source = Path(__file__).with_name(name).read_text(encoding="utf-8")
+        file = {"name": name, "source": source.replace("process.env.BUILD", json.dumps(build))}
+        cls.client.post("/v1/programs", {"files": [file], **options})
 
     @classmethod
     def store(cls):
-        cls.deploy("first")
+        cls.deploy("upgrade.js", "first")
+        cls.deploy("upgrade-resending.js", "first", modules=[RESENDING])
         cls.bank.failures = {
             "refused": 402,
             "unwanted": 402,
@@ -98,6 +100,9 @@ class Upgrade(unittest.TestCase):
         until("the second attempt", lambda: cls.bank.names("cancelled").count("send") == 2)
         cls.client.ask("DELETE", instance("Customer", "cancelled", "?undo=true"))
         until("the cancellation", lambda: not cls.view("Customer", "cancelled").get("calls"))
+        cls.bank.failures["patient"] = 503
+        cls.client.post("/v1/workers/Patient/instances", {"key": "patient"})
+        until("the first attempt", lambda: cls.bank.names("patient"))
         cls.tell("Customer", "letter", method("checkout"))
         until("the dead letter", cls.dead_letters)
         for name, key, config in (
@@ -113,7 +118,7 @@ class Upgrade(unittest.TestCase):
         until("the newest semantics version", lambda: activate_semantics(cls.client))
         cls.bank.failures = {}
         stored_program = cls.view("Trip", "replayed")["program"]
-        cls.deploy("next", migrate={"accept": ["order"]})
+        cls.deploy("upgrade.js", "next", migrate={"accept": ["order"]})
         until(
             "the migration of the trips",
             lambda: all(cls.view("Trip", key)["program"] != stored_program for key in ("replayed", "relinked")),
@@ -187,6 +192,16 @@ class Upgrade(unittest.TestCase):
         self.tell("Trip", "relinked", method("go"))
         self.decide("Trip", "relinked", "send", RESEND)
         self.assert_undone("relinked")
+
+    def test_a_run_that_already_resends_moves_during_its_backoff(self):
+        stored_program = self.view("Patient", "patient")["program"]
+        self.deploy("upgrade-resending.js", "next", migrate={"accept": ["order", "keys"]})
+        until("the migration", lambda: self.view("Patient", "patient")["program"] != stored_program)
+        (call,) = self.view("Patient", "patient")["calls"]
+        self.client.post(instance("Patient", "patient", f"/calls/{call['id']}/retry"))
+        self.assertEqual(until("the result", lambda: self.view("Patient", "patient").get("result")), "next")
+        first, second = self.bank.writes["patient"]
+        self.assertEqual(second, first)
 
     def test_an_aborted_write_outside_steps_keeps_its_key(self):
         self.tell("Impatient", "aborted", method("go"))

@@ -5,6 +5,7 @@ import { endUse } from "../names.ts";
 import { labelOf } from "../operator.ts";
 import type { Step } from "../records.ts";
 import { save } from "../results.ts";
+import { available } from "../rules.ts";
 import { convertLog, hasLoggedEffect, reportLoggedWrites } from "../stored.ts";
 import { scheduler } from "../tasks.ts";
 import { issuerOf } from "./credentials.ts";
@@ -13,7 +14,7 @@ import type { Journal, Request } from "./records.ts";
 import { noteEnd, noteStart } from "./sharing.ts";
 import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
-import { runTries, setExecute } from "./tries.ts";
+import { runTries } from "./tries.ts";
 
 function abandonInner({ steps }: Journal): void {
   // The saga settles a step that has an undo.
@@ -131,4 +132,4 @@ export async function execute(step: Step): Promise<unknown> {
   }
 }
 
-setExecute(execute);
+available.retries = { execute };

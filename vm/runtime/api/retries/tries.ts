@@ -3,6 +3,7 @@
 import { FinalError, cancellation, coded, dismiss, isCancellation, mark, messageOf } from "../errors.ts";
 import { commitDecision, labelOf, requireDecision, resumes, suspend } from "../operator.ts";
 import type { Step, Task } from "../records.ts";
+import { execute } from "../rules.ts";
 import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
@@ -23,13 +24,6 @@ import { withdrawTimeout } from "./timeouts.ts";
 const RESTARTS_MAX = 16;
 /** A running step keeps the options with which it began. */
 const GIVE_UP_ADVICE = "; to let the script handle the failure, resume this run with `--fail REASON`, and add `otherwise` for later ones";
-
-/** Steps nest, so a try must execute steps. `steps.ts` passes its function in, because importing it would be a cycle. */
-let execute: (step: Step) => Promise<unknown>;
-
-export function setExecute(implementation: typeof execute): void {
-  execute = implementation;
-}
 
 function callFunction(current: Try): Promise<Ending> {
   const { step, journal } = current;
