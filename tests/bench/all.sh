@@ -14,7 +14,7 @@
 # Restate; both require wrk, Node.js and access to the npm and Python package registries.
 # Tables go to standard output, progress to standard error.
 # Variables: SECONDS_EACH (3), ROUNDS (3), KILLS (20), TROUPE (the binary; default: a new release build), and
-# EDITION: 3 (the default) for workflows and actors, or 1 for command trees and `act`.
+# TREES=1, with which `troupe bench` measures command trees instead of workflows and actors.
 
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -30,7 +30,6 @@ esac
 seconds=${SECONDS_EACH:-3}
 rounds=${ROUNDS:-3}
 kills=${KILLS:-20}
-edition=(--edition "${EDITION:-3}")
 sections=("$@")
 if [ $# = 0 ]; then
   sections=(one-node three-nodes one-shard secured start idle failover overload curves million)
@@ -48,8 +47,8 @@ export TROUPE_TEST_NATS_SERVER
 # Runs one benchmark and prints its command and its tables.
 bench() { # arguments of troupe bench
   # shellcheck disable=SC2016 # The backticks are Markdown.
-  printf '\n`troupe bench %s`\n\n' "$* ${edition[*]}"
-  "$TROUPE" bench "$@" "${edition[@]}" --output markdown
+  printf '\n`troupe bench %s`\n\n' "$*${TREES:+ --trees}"
+  "$TROUPE" bench "$@" ${TREES:+--trees} --output markdown
 }
 
 scratch=$(mktemp -d)
@@ -72,7 +71,7 @@ three_nodes() {
 
 # Measures the cost of having shards. The two configurations alternate, and each ratio is from one pair of runs.
 one_shard() {
-  local round run=(adds ring workflow-across --nodes 3 --clients 64 --seconds "$seconds" --rounds 1 "${edition[@]}")
+  local round run=(adds ring workflow-across --nodes 3 --clients 64 --seconds "$seconds" --rounds 1 ${TREES:+--trees})
   printf '\n### Three nodes against three nodes with one shard\n\n'
   for round in $(seq 1 "$rounds"); do
     "$TROUPE" bench "${run[@]}" --shards 1 --save "$scratch/one-shard.json" >&2
@@ -82,7 +81,7 @@ one_shard() {
 }
 
 earlier() {
-  local round run=(adds class-adds ring workflow async-workflow --clients 64 --seconds "$seconds" --rounds 1 "${edition[@]}")
+  local round run=(adds ring workflow --clients 64 --seconds "$seconds" --rounds 1 ${TREES:+--trees})
   local old
   old=${TROUPE_BENCH_OLD:-$(tests/released/binary.sh)}
   printf '\n### One node against an earlier release\n\n'
@@ -166,12 +165,12 @@ peer() {
 
 services() {
   printf '\n### Services on the socket and on NATS\n'
-  "$here/service_calls.py" socket --troupe "$TROUPE" "${load[@]}" "${edition[@]}"
+  "$here/service_calls.py" socket --troupe "$TROUPE" "${load[@]}"
 }
 
 services_restate() {
   printf '\n### A workflow of service calls, side by side\n'
-  "$here/service_calls.py" restate --troupe "$TROUPE" "${load[@]}" "${edition[@]}"
+  "$here/service_calls.py" restate --troupe "$TROUPE" "${load[@]}"
 }
 
 for section in "${sections[@]}"; do

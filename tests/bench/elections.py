@@ -35,7 +35,6 @@ def count(cluster: Cluster, text: str) -> int:
 
 
 def measure(testbed: Testbed, troupe: Path, options: argparse.Namespace) -> list[object]:
-    # Earlier releases ignore the variable.
     env = {**LOG, **({"TROUPE_GROUPS": str(options.groups)} if options.groups else {})}
     cluster = Cluster(testbed, troupe, {"shards": 16, "round_trip_ms": 40}, env)
     transfers, size = Transfers(cluster, options.rate), len(groups(cluster))
@@ -77,7 +76,7 @@ def read_options() -> argparse.Namespace:
     hogs = 16 * (os.cpu_count() or 1)
     parser.add_argument("--hogs", type=int, default=hogs, help="busy processes (default 16 per core)")
     parser.add_argument("--rate", type=int, default=200, help="transfers per second (default 200)")
-    parser.add_argument("--groups", type=int, help="the number of groups, for binaries that have the setting")
+    parser.add_argument("--groups", type=int, help="the number of groups")
     options = parser.parse_args()
     for path in options.troupe:
         if not path.is_file():

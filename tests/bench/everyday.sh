@@ -10,7 +10,6 @@
 # network namespace that has only loopback. The clients and the mock API share the machine with the servers.
 # Variables: TROUPE (the binary), ROUNDS (3), SECS (4) per measurement, and VARIED=1 for responses with random text,
 # which shows the disk writes for data that does not compress.
-# EDITION is 3 (the default) for workflows with steps and an actor, or 2 for `act` without steps.
 # SYSTEMS="Baseline Troupe Traced" compares the binary BASELINE with Troupe, and with Troupe exporting every trace.
 # BASELINE is the last release by default.
 # INSTRUCTIONS=1 runs the nodes under callgrind, and reports millions of instructions in place of CPU milliseconds.
@@ -27,11 +26,6 @@ case ${1:-} in
     exit 2
     ;;
 esac
-export EDITION=${EDITION:-3}
-if [[ $EDITION != [23] ]]; then
-  echo "everyday: invalid EDITION $EDITION; expected 2 or 3" >&2
-  exit 2
-fi
 TROUPE=$(realpath -m "${TROUPE:-${CARGO_TARGET_DIR:-$here/../../target}/release/troupe}")
 unavailable() {
   echo "everyday: $1" >&2

@@ -5,7 +5,7 @@ Each binary runs each workload on a new node under callgrind, with default setti
 depends on the machine's load, so it can settle a difference of a few percent. It excludes the kernel, and includes the
 node's periodic work. The responses to adds and workflows are verified.
 
-With --check, three workloads of edition 3 must be within 10% of instructions.json, the baseline. A count that is much
+With --check, three workloads must be within 10% of instructions.json, the baseline. A count that is much
 lower also fails, because an outdated baseline would hide the next regression. --record rewrites the baseline.
 
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage, 3 if valgrind is not installed.
@@ -82,47 +82,35 @@ class Adds:
             raise Failure(f"an add was not applied: {answer}")
 
 
-class ClassAdds(Adds):
-    script = "class_counter.js"
-    worker = "ClassCounter"
+class ActorAdds(Adds):
+    script = "edition_3/counter.js"
 
     def request(self, client: Client, number: int) -> None:
-        path = f"/workers/{self.worker}/instances/{number % INSTANCES}/messages"
+        path = f"/workers/Counter/instances/{number % INSTANCES}/messages"
         if "run" not in (answer := client.request("POST", path, {"type": "add", "args": [1]})):
             raise Failure(f"an add was not applied: {answer}")
 
 
-class ActorAdds(ClassAdds):
-    script = "edition_3/counter.js"
-    worker = "Counter"
-
-
 class Workflows:
-    script, operations, worker = "workflow.js", 1, "Workflow"
+    script, operations = "workflow.js", 1
 
     def prepare(self, client: Client, instance: int) -> None:
         self.request(client, instance)
 
     def request(self, client: Client, number: int) -> None:
         step = number % INSTANCES
-        steps = [{"$address": f"{self.worker}Step/{step}"}] * 5
+        steps = [{"$address": f"WorkflowStep/{step}"}] * 5
         start = {"key": f"{{{step}}}/{number}", "message": {"steps": steps}}
-        answer = client.request("POST", f"/workers/{self.worker}/instances?wait=outcome", start)
+        answer = client.request("POST", "/workers/Workflow/instances?wait=outcome", start)
         if answer.get("outcome", {}).get("result") != 15:
             raise Failure(f"wrong result of a workflow: {answer}")
-
-
-class AsyncWorkflows(Workflows):
-    script, worker = "async_workflow.js", "AsyncWorkflow"
 
 
 class Steps:
     """Five steps, each of which calls an actor."""
 
+    script = str(Path(__file__).with_name("programs") / "steps.js")
     operations = 5
-
-    def __init__(self, edition: int) -> None:
-        self.script = str(Path(__file__).with_name("programs") / f"steps-{edition}.js")
 
     def prepare(self, client: Client, instance: int) -> None:
         self.request(client, instance)
@@ -189,7 +177,7 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
 BASELINE_ROWS: list[tuple[str, Workload, int]] = [
     ("actor add", ActorAdds(), 1),
     ("actor hop", ActorHops(), CLIENTS),
-    ("step of edition 3", Steps(3), CLIENTS),
+    ("step", Steps(), CLIENTS),
 ]
 OTHER_ROWS: list[tuple[str, Workload, int]] = [
     # The sizes of its batches change this count by up to 30%, which is too much for a baseline.
@@ -198,9 +186,6 @@ OTHER_ROWS: list[tuple[str, Workload, int]] = [
     ("tree add", Adds(), CLIENTS),
     ("tree workflow", Workflows(), CLIENTS),
     ("tree hop", Hops(), CLIENTS),
-    ("class-adds", ClassAdds(), CLIENTS),
-    ("async-workflow", AsyncWorkflows(), CLIENTS),
-    ("step of edition 2", Steps(2), CLIENTS),
 ]
 
 

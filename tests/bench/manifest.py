@@ -1,4 +1,7 @@
-"""Gives the benchmarks' programs of edition 3 the retry rules of new projects, unless the binary predates those."""
+"""Gives a benchmark's program the retry rules of its binary's new projects, so that releases do the same work.
+
+The baseline cb662db7 resends requests only if a field of the manifest says so. Later binaries ignore the field.
+"""
 
 from __future__ import annotations
 
@@ -13,26 +16,25 @@ NAME = "troupe.project.json"
 
 
 @cache
-def rules(troupe: Path) -> dict[str, str]:
-    """Returns the field `retries` of the projects that a binary creates, if they have it."""
+def rules(troupe: Path) -> dict[str, object]:
+    """Returns the fields that give a program the retry rules of the projects that a binary creates."""
     with tempfile.TemporaryDirectory() as directory:
         subprocess.run([troupe, "new", directory], check=True, capture_output=True)
-        return {name: value for name, value in read(Path(directory)).items() if name == "retries"}
+        retries = read(Path(directory)).get("retries")
+    # The baseline also requires `edition`. With 1, it compiles both trees and scripts that import "troupe".
+    return {"edition": 1, "retries": retries} if retries else {}
 
 
 def read(directory: Path) -> dict[str, Any]:
-    # Edition 1 is the default, so each script keeps the edition that its imports or its directive select.
-    return json.loads((directory / NAME).read_text()) if (directory / NAME).exists() else {"edition": 1}
+    return json.loads((directory / NAME).read_text()) if (directory / NAME).exists() else {}
 
 
 def write(troupe: Path, directory: Path) -> None:
     """Creates or extends the manifest of a directory."""
-    fields = read(directory)
-    fields.pop("retries", None)
-    (directory / NAME).write_text(json.dumps(fields | rules(troupe)))
+    (directory / NAME).write_text(json.dumps(read(directory) | rules(troupe)))
 
 
 def deploy_request(troupe: Path, name: str, source: str) -> dict[str, object]:
     """Returns the body of `POST /v1/programs`."""
-    manifest = {"name": NAME, "source": json.dumps({"edition": 1} | rules(troupe))}
+    manifest = {"name": NAME, "source": json.dumps(rules(troupe))}
     return {"files": [{"name": name, "source": source}], "modules": [manifest]}

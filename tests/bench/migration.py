@@ -28,9 +28,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
 import manifest
-import migration_orders
-import workflow_orders
-from migration_orders import Client, edited, expect
+from migration_orders import ORDERS, SERVICES, Client, complete, edited, expect, place
 from testbed import HOST, Failure, Server, Testbed, environment, main
 
 COUNTERS = 64
@@ -82,24 +80,23 @@ def observe(node: Server, client: Client, rate: int, migration: partial[float]) 
     return Measurement(seconds.result(), len(calls), 1000 * p99, before, peak)
 
 
-def measure(testbed: Testbed, troupe: Path, runs: int, rate: int, edition: int) -> Iterator[tuple[str, Measurement]]:
-    orders = workflow_orders if edition == 3 else migration_orders
-    after = edited(orders.ORDERS.read_text(), '"shipped"', '"sent"')
+def measure(testbed: Testbed, troupe: Path, runs: int, rate: int) -> Iterator[tuple[str, Measurement]]:
+    after = edited(ORDERS.read_text(), '"shipped"', '"sent"')
     before = edited(after, "    const tax =", '    const status = "dispatched";\n    const tax =')
     before = edited(before, 'status: "sent"', "status")
     node = testbed.start_node("node", [troupe]).await_ready()
     client = Client(partial(http.client.HTTPConnection, HOST, node.port, timeout=70), {})
-    if edition == 3:
-        workflow_orders.deploy(client, troupe)
-        manifest.write(troupe, testbed.directory)
-    orders.place(client, runs)
+    for original in (SERVICES, ORDERS):
+        client.request("POST", "/programs", manifest.deploy_request(troupe, original.name, original.read_text()))
+    manifest.write(troupe, testbed.directory)
+    place(client, runs)
     for counter in range(COUNTERS):
         client.call("Counter", counter, "add", 1)
-    script = testbed.directory / orders.ORDERS.name
+    script = testbed.directory / ORDERS.name
     for edit, source in (("after the wait", after), ("before the wait", before)):
         script.write_text(source)
         yield edit, observe(node, client, rate, partial(migrate, troupe, node, script, runs))
-    orders.complete(client, range(0, runs, max(1, runs // SAMPLE)), "dispatched")
+    complete(client, range(0, runs, max(1, runs // SAMPLE)), "dispatched")
     node.kill()
     testbed.servers.remove(node)
     shutil.rmtree(node.data)
@@ -110,7 +107,7 @@ def compare(options: argparse.Namespace, testbed: Testbed) -> None:
     print("| --- | --- |" + " ---: |" * 7, flush=True)
     baseline: dict[str, float] = {}
     for troupe in options.troupe:
-        for edit, one in measure(testbed, troupe.resolve(), options.runs, options.rate, options.edition):
+        for edit, one in measure(testbed, troupe.resolve(), options.runs, options.rate):
             ratio = one.seconds / baseline.setdefault(edit, one.seconds)
             print(
                 f"| {troupe.name} | {edit} | {options.runs:,} | {one.seconds:.2f} | {ratio:.2f} | {one.calls:,} "
@@ -124,7 +121,6 @@ if __name__ == "__main__":
     parser.add_argument("troupe", type=Path, nargs="+", help="release binaries; ratios refer to the first")
     parser.add_argument("--runs", type=int, default=100_000, help="waiting orders (default: 100000)")
     parser.add_argument("--rate", type=int, default=200, help="calls per second to the other worker (default: 200)")
-    parser.add_argument("--edition", type=int, choices=(2, 3), default=3, help="of the workers (default: 3)")
     arguments = parser.parse_args()
     if min(arguments.runs, arguments.rate) < 1:
         parser.error("--runs and --rate must be at least 1")

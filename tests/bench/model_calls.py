@@ -47,7 +47,7 @@ class Benchmark:
         self.gates: dict[str, asyncio.Event] = {}
         self.finish = asyncio.Event()
         self.written: collections.Counter[str] = collections.Counter()
-        script = self.mock.create_project(testbed, PROGRAMS / f"model-calls-{options.edition}.js", "unused")
+        script = self.mock.create_project(testbed, PROGRAMS / "model-calls.js", "unused")
         settings = {"bus": "embedded", "expect": 1, "http_allow": [self.mock.address]}
         self.node = testbed.start_node("node", [options.binary.resolve()], None, **settings).await_ready()
         manifest.write(options.binary, script.parent)
@@ -143,7 +143,6 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--calls", type=int, default=5000, help="the number of slow calls (default 5000)")
     parser.add_argument("--interval", type=float, default=10, help="the seconds between their tokens (default 10)")
     parser.add_argument("--streams", type=int, default=10, help="the number of measured responses (default 10)")
-    parser.add_argument("--edition", type=int, choices=(2, 3), default=3, help="of the workers (default: 3)")
     options = parser.parse_args()
     if not options.binary.is_file():
         parser.error(f"{options.binary} is not a file")

@@ -40,12 +40,6 @@ TREE_PARENT = """export const Subject = act((self, { config, complete }) =>
   forEach(readState(config, n => Array.from({ length: n }, (_, i) => i)),
     (item, { done }) => spawn(Child, item, { result: done }),
     { concurrency: WIDTH, results: all => complete(readState(all, all => all.reduce((a, b) => a + b, 0))) }));"""
-ASYNC_PARENT = """const Child = act(async (self, { config }) => 2 * config);
-export const Subject = act(async (self, { config }) => {
-  const items = Array.from({ length: config }, (_, i) => i);
-  const child = item => spawn(Child, item, { result: true });
-  return (await ALL).reduce((a, b) => a + b, 0);
-});"""
 WORKFLOW_PARENT = """import { forEach, spawn, workflow } from "troupe";
 export const Child = workflow(async item => 2 * item);
 export const Subject = workflow(async length => {
@@ -55,14 +49,12 @@ export const Subject = workflow(async length => {
 });"""
 FAN_OUTS = {
     "workflow, Promise.all": WORKFLOW_PARENT.replace("ALL", "Promise.all(items.map(child))"),
+    "workflow, Promise.all of async functions": WORKFLOW_PARENT.replace(
+        "ALL", "Promise.all(items.map(async item => await child(item)))"
+    ),
     "workflow, forEach, 100 at a time": WORKFLOW_PARENT.replace("ALL", "forEach(items, child, { concurrency: 100 })"),
     "tree, forEach, 100 at a time": TREE_CHILD + TREE_PARENT.replace("WIDTH", "100"),
     "tree, forEach, 1,000 at a time": TREE_CHILD + TREE_PARENT.replace("WIDTH", "1000"),
-    "async, Promise.all": ASYNC_PARENT.replace("ALL", "Promise.all(items.map(child))"),
-    "async, Promise.all of async functions": ASYNC_PARENT.replace(
-        "ALL", "Promise.all(items.map(async item => await child(item)))"
-    ),
-    "async, forEach, 100 at a time": ASYNC_PARENT.replace("ALL", "forEach(items, child, { concurrency: 100 })"),
 }
 
 HELPERS = """const text = i => String(i).padEnd(90, "x");
@@ -75,36 +67,30 @@ TREE_STATE = """export const Subject = act(() => withState(() => ({ count: 0 }),
       return m.type === "fill" ? { count: 0, data: FILL } : { ...s, count: s.count + 1 };
     })),
     reply(m, readState(state, s => s.count))])))), { daemon: true, key: m => m.key });"""
-CLASS_STATE = """export const Subject = act(class {
+ACTOR_STATE = """import { actor } from "troupe";
+export const Subject = actor(class {
   count = 0;
   fill(n) { this.data = FILL; return this.count; }
   change(i) { CHANGE; return ++this.count; }
 });"""
-ACTOR_STATE = 'import { actor } from "troupe";\n' + CLASS_STATE.replace("act(", "actor(")
 RECORDS = "list(n, i => ({ id: i, note: text(i).slice(0, 80) }))"
 OBJECT = "Object.fromEntries(list(n, i => ['k' + i, text(i)]))"
 STRING = "'x'.repeat(100 * n)"
 MAP = "new Map(list(n, i => [i, text(i)]))"
 
 
-def class_states(kind: str, script: str) -> dict[str, str]:
-    def shape(fill: str, change: str) -> str:
-        return script.replace("FILL", fill).replace("CHANGE", change)
-
-    return {
-        f"{kind}, item of an array": shape(RECORDS, "this.data[i].id++"),
-        f"{kind}, property of an object": shape(OBJECT, "this.data['k' + i] = i"),
-        f"{kind}, entry of a Map": shape(MAP, "this.data.set(i, text(this.count))"),
-        f"{kind}, beside a string": shape(STRING, ""),
-    }
+def actor_state(fill: str, change: str) -> str:
+    return ACTOR_STATE.replace("FILL", fill).replace("CHANGE", change)
 
 
 STATES = {
-    **class_states("actor", ACTOR_STATE),
+    "actor, item of an array": actor_state(RECORDS, "this.data[i].id++"),
+    "actor, property of an object": actor_state(OBJECT, "this.data['k' + i] = i"),
+    "actor, entry of a Map": actor_state(MAP, "this.data.set(i, text(this.count))"),
+    "actor, beside a string": actor_state(STRING, ""),
     "tree, beside an array": TREE_STATE.replace("FILL", RECORDS),
     "tree, beside an object": TREE_STATE.replace("FILL", OBJECT),
     "tree, beside a string": TREE_STATE.replace("FILL", STRING),
-    **class_states("class", CLASS_STATE),
 }
 
 

@@ -175,7 +175,6 @@ def compare_with_nats(testbed: Testbed, options: argparse.Namespace) -> None:
     candidates: dict[str, Start] = {}
     for language in languages:
         start = partial(systems.troupe, binary=options.troupe, language=language, concurrency=options.concurrency)
-        start = partial(start, edition=options.edition)
         candidates[f"{language.name}, NATS responder"] = partial(start, bus="nats", concurrency=None)
         candidates[f"{language.name}, socket"] = partial(start, bus="nats")
         candidates[f"{language.name}, socket, embedded bus"] = partial(start, bus="embedded")
@@ -203,7 +202,7 @@ def compare_with_restate(testbed: Testbed, options: argparse.Namespace) -> None:
     tool("nats.sh")
     isolate_network()
     ours = partial(systems.troupe, binary=options.troupe, language=language, concurrency=options.concurrency)
-    ours = partial(ours, bus="nats" if options.nodes > 1 else "embedded", nodes=options.nodes, edition=options.edition)
+    ours = partial(ours, bus="nats" if options.nodes > 1 else "embedded", nodes=options.nodes)
     restate = partial(systems.restate, language=language, nodes=options.nodes)
     theirs: dict[str, Start] = {
         "Restate, `ctx.run` steps": partial(restate, workflow="Runs"),
@@ -230,7 +229,6 @@ def benchmark(testbed: Testbed) -> None:
     defaults = {"nodes": 1, "rounds": 3, "seconds": 5, "warm-up": 5, "clients": 64, "concurrency": 256}
     for name, default in defaults.items():
         parser.add_argument(f"--{name}", type=positive, default=default, metavar="N", help="default: %(default)s")
-    parser.add_argument("--edition", type=int, choices=(1, 3), default=3, help="of the workers (default: 3)")
     options = parser.parse_args()
     options.troupe = options.troupe.resolve()
     if not options.troupe.is_file():

@@ -59,7 +59,7 @@ def server_role(number: int) -> str:
 
 
 def troupe(
-    testbed: Testbed, binary: Path, language: Language, edition: int, bus: str, concurrency: int | None, nodes: int = 1
+    testbed: Testbed, binary: Path, language: Language, bus: str, concurrency: int | None, nodes: int = 1
 ) -> System:
     """Starts nodes on `bus`, and a service on the first one's socket or, without `concurrency`, as a NATS responder."""
     processes, bus_url = {}, bus
@@ -72,7 +72,7 @@ def troupe(
         processes[server_role(number)] = server.await_ready()
     node, url = started[0], started[0].url
     manifest.write(binary, language.directory)
-    run(binary, "deploy", language.directory / f"workflow-{edition}.js", env={"TROUPE_URL": url})
+    run(binary, "deploy", language.directory / "workflow.js", env={"TROUPE_URL": url})
     if concurrency is None:
         command = language.command("over_nats", bus_url, f"troupe.{CLUSTER}.default.service.Step")
     else:

@@ -9,7 +9,7 @@
 # endpoint/ (its services) and load/ (a closed-loop load generator, like Troupe's). Requires root, because both systems
 # run in a separate network namespace.
 # Variables: ROUNDS (3), SECS (4) per measurement, TROUPE and TROUPE_TEST_NATS_SERVER (paths of the binaries), and
-# EDITION: 3 (the default) for workflows and actors, or 1 for command trees.
+# TREES=1, which measures command trees instead of workflows and actors.
 #
 # Both systems use the same clients, keys (1000), tokens, duration and disk. Both make everything durable before they
 # acknowledge it, and keep a workflow's steps in one partition. They differ in two ways: a Restate step is recorded by
@@ -75,6 +75,6 @@ for round in $(seq 1 "$rounds"); do
   else
     work=(adds --nodes "$nodes" --clients "1,64")
   fi
-  "$troupe" bench "${work[@]}" --edition "${EDITION:-3}" --seconds "$secs" --rounds 1 --save "$out/ours-$round.json" >&2 || exit 1
+  "$troupe" bench "${work[@]}" ${TREES:+--trees} --seconds "$secs" --rounds 1 --save "$out/ours-$round.json" >&2 || exit 1
 done
 python3 "$here/side_by_side.py" "$nodes" "$out/theirs.jsonl" "$out"/ours-*.json

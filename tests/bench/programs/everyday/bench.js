@@ -19,7 +19,7 @@ const workloads = [
   { name: "agent", worker: "Agent", input: { api }, clients: 16 },
   { name: "mail", worker: "Mail", input: { api, order }, clients: 64 },
   { name: "chat", worker: "Chat", input: { api }, clients: 64 },
-  ...(process.env.EDITION === "3" ? [{ name: "chat-service", worker: "ServiceChat", input: { api }, clients: 64 }] : []),
+  { name: "chat-service", worker: "ServiceChat", input: { api }, clients: 64 },
 ].filter(({ name }) => !chosen.length || chosen.includes(name));
 assert(nodes.length > 0 && workloads.length > 0, "expected a number of nodes, and then names of workloads");
 

@@ -9,7 +9,7 @@ const [kind, pattern = ""] = process.argv.slice(2), { SECS = kind === "engine" ?
 const names = Object.keys(kind === "engine" ? computations : operations).filter(name => name.match(pattern));
 /** The time in Node.js for which a call repeats its work, so that the cost of the request does not count. */
 const CALL_MS = 15;
-const { processes } = await systems.Troupe(fs.mkdtempSync("data-"), [1], `engine-on-troupe-${process.env.EDITION}.js`);
+const { processes } = await systems.Troupe(fs.mkdtempSync("data-"), [1], "engine-on-troupe.js");
 const ownCpu = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
 
 async function millisecondsPerCall(call, cpu) {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 // An import would load undici, which needs WebAssembly, and `--jitless` has none.
 const http = process.getBuiltinModule("node:http");
-const { TROUPE, BASELINE, EDITION, NATS_SERVER, INSTRUCTIONS } = process.env;
+const { TROUPE, BASELINE, NATS_SERVER, INSTRUCTIONS } = process.env;
 const agent = new http.Agent({ keepAlive: true });
 
 const children = [];
@@ -47,19 +47,19 @@ export const systems = {
   },
   Baseline: (data, nodes) => systems.Troupe(data, nodes, undefined, BASELINE),
   Traced: (data, nodes) => systems.Troupe(data, nodes, undefined, TROUPE, ["--otlp", "http://127.0.0.1:19091/v1/traces"]),
-  async Troupe(data, nodes, script = `on-troupe-${EDITION}.js`, binary = TROUPE, flags = []) {
+  async Troupe(data, nodes, script = "on-troupe.js", binary = TROUPE, flags = []) {
     const processes = nodes.length > 1 ? [start(NATS_SERVER, "-a", "127.0.0.1", "-p", 14222)] : [];
     const bus = nodes.length > 1 ? "nats://127.0.0.1:14222" : "embedded";
     const counter = INSTRUCTIONS ? ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=data-callgrind.%p"] : [];
     for (const i of nodes) processes.push(start(...counter, binary, "node", ...flags, "--bus", bus, "--expect", nodes.length, "--data", `${data}/${i}`,
       "--http", `127.0.0.1:${18100 + i}`, "--http-allow", "127.0.0.1:19090"));
-    // Each binary gets the retry rules of its own new projects, because a baseline may not know the field.
+    // The baseline resends requests only with these fields of its new projects. Later binaries write neither.
     execFileSync(binary, ["new", `${data}/project`]);
-    const { retries } = JSON.parse(fs.readFileSync(`${data}/project/troupe.project.json`, "utf8"));
+    const { edition, retries } = JSON.parse(fs.readFileSync(`${data}/project/troupe.project.json`, "utf8"));
     fs.rmSync(`${data}/project`, { recursive: true });
-    fs.writeFileSync("troupe.project.json", JSON.stringify({ edition: Number(EDITION), retries }));
+    fs.writeFileSync("troupe.project.json", JSON.stringify({ edition, retries }));
     await retry(() => execFileSync(binary, ["deploy", script, "--url", "http://127.0.0.1:18101"], { stdio: "pipe" }));
-    if (script === "on-troupe-3.js") processes.push(start(process.execPath, "model-service.js", "http://127.0.0.1:18101"));
+    if (script === "on-troupe.js") processes.push(start(process.execPath, "model-service.js", "http://127.0.0.1:18101"));
     const call = async (port, worker, key, input) => worker === "Cart"
       ? post(port, `/v1/workers/Cart/instances/${key}/messages?wait=reply`, { type: "add", args: [input] })
       : (await post(port, `/v1/workers/${worker}/instances?if_exists=attach&wait=outcome`, { key, config: input })).outcome.result;

@@ -1,4 +1,4 @@
-// The workflow of steps-2.js in edition 3.
+// A workflow of five steps, for instructions.py.
 import { actor, remote, step, workflow } from "troupe";
 
 export const Adder = actor(class {
