@@ -1,4 +1,4 @@
-// The accounts of transfers.py. This is a command tree, so that earlier releases can run it too.
+// The accounts of transfers.py, as a command tree.
 
 // Lists every debit and credit, so that a lost, repeated or reordered message is visible.
 export const Account = act(() =>

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Runs workflows, actors and the async workers of earlier editions with every tool, and compares the results.
+"""Runs workflows, actors and command trees with every tool, and compares the results.
 
 The cases are those of tests/model/agreement.md and tests/lang. The reference is `troupe run`, which must give a case's
 `outcome` if it has one. A node, `troupe test` and a fork without changes must give the same status, result, error code
-and outbox messages. A case with `act` runs in editions 1 and 2, which must agree unless `EDITIONS_DIFFER` says why not.
+and outbox messages.
 """
 
 from __future__ import annotations
@@ -14,27 +14,14 @@ import re
 import subprocess
 import urllib.request
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from testbed import ROOT, Failure, Testbed, environment, main, run, until
 
-MODEL_EDITION = 3
-ACT_EDITIONS = (1, 2)
-SUSPENDS = "in edition 2, a bug or an exceeded limit suspends the run instead of failing it"
-EDITIONS_DIFFER = {
-    "a copy of a message has no sender": SUSPENDS,
-    "an error keeps the effects of the turn": SUSPENDS,
-    "too many waits": SUSPENDS,
-    "a predicate cannot send": SUSPENDS,
-    "an error in the first turn is rolled back": "edition 2 can send a `Map`",
-    "a request that is too large": SUSPENDS,
-    "the largest part of a message": SUSPENDS,
-    "a retry with another random value is suspended": "edition 1 sends the other request with a new key",
-    "a call that times out is retried while its handler runs": "edition 1 makes a new call in each try",
-}
+PAGES = [ROOT / "tests/model/agreement.md", *sorted((ROOT / "tests/lang").glob("*.md"))]
 HEADING_OR_BLOCK = re.compile(r"^#+ (.*?)$|^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SIMULATED_START_MS = 946_684_800_000
 FORKS_MAX = 4
@@ -71,12 +58,8 @@ class Case:
         return dict(line.split(" ", 1) for line in self.blocks.get("run", "").splitlines())
 
     @property
-    def editions(self) -> tuple[int, ...]:
-        """Returns the editions in which the case runs, which are none if it has only trees."""
-        script = self.files[self.entry]
-        if re.search(r"\bact\((async|class|[A-Z])", script):
-            return ACT_EDITIONS
-        return (MODEL_EDITION,) if re.search(r"= (workflow|actor)\(", script) else ()
+    def has_only_trees(self) -> bool:
+        return not re.search(r"= (workflow|actor)\(", self.files[self.entry])
 
     @property
     def kinds(self) -> dict[str, str]:
@@ -98,8 +81,8 @@ class Case:
         return inputs, int(self.flags.get("--until", now + HOUR_MS)) - now
 
 
-def cases() -> Iterator[Case]:
-    for page in [ROOT / "tests/model/agreement.md", *sorted((ROOT / "tests/lang").glob("*.md"))]:
+def cases(pages: Iterable[Path]) -> Iterator[Case]:
+    for page in pages:
         case = Case("")
         for title, language, path, body in HEADING_OR_BLOCK.findall(page.read_text()):
             if title:
@@ -111,9 +94,9 @@ def cases() -> Iterator[Case]:
                 case.files[case.entry] = body
             else:
                 case.blocks[language] = body
-                is_async = language in ("output", "outcome") and case.editions
-                # Only a node can lower a limit, so the tools cannot be compared on the two cases that do.
-                if is_async and "--limits" not in case.blocks.get("run", ""):
+                is_run = language in ("output", "outcome") and case.kinds
+                # Only a node can lower a limit, so the tools cannot be compared on the cases that do.
+                if is_run and "--limits" not in case.blocks.get("run", ""):
                     yield case
 
 
@@ -136,11 +119,9 @@ class Tools:
         self.testbed, self.troupe = testbed, troupe
         self.address = f"127.0.0.1:{next(testbed.ports)}"
 
-    def write(self, case: Case, edition: int, name: str) -> Path:
+    def write(self, case: Case, name: str) -> Path:
         directory = self.testbed.directory / name
         for path, text in {**case.files, "messages": case.blocks.get("messages", "")}.items():
-            if path == case.entry and edition in ACT_EDITIONS:
-                text = f'"use edition {edition}"; ' + re.sub(r"""["']use edition \d["'];?""", "", text)
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
             (directory / path).write_text(text)
         return directory
@@ -212,10 +193,10 @@ def compare(tools: Tools, case: Case, directory: Path, counts: Counter[str]) -> 
         return None, {}
     expected, sent = reference
     results = tools.on_node(case, directory, worker, expected, max((it["at"] for it in sent), default=0))
-    # A test of an `act` has only one worker and its children, and records the messages to others.
+    # A test of a tree has only one worker and its children, and records the messages to others.
     calls_by_name = any(f"call({it['from'].split('/')[0]}," in case.files[case.entry] for it in sent)
     is_alone = not calls_by_name and all(it["from"] == f"{worker}/default" or "/~" in it["from"] for it in sent)
-    if is_alone or MODEL_EDITION in case.editions:
+    if is_alone or case.kinds[worker] != "act":
         results["test"] = tools.in_test(case, directory, worker)
     if "outcome" in case.blocks:
         results["outcome"] = json.dumps(json.loads(case.blocks["outcome"]), sort_keys=True)
@@ -227,22 +208,19 @@ def test(testbed: Testbed) -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--troupe", type=Path, required=True)
     parser.add_argument("--only", default="", help="a part of the titles of the cases to run")
-    parser.add_argument("--edition", type=int, help="run only the cases that have this edition")
+    parser.add_argument("--trees", action="store_true", help="also run the cases that have only command trees")
+    parser.add_argument("pages", type=Path, nargs="*", default=PAGES, help="the files of the cases (default: all)")
     options = parser.parse_args()
     tools, problems = Tools(testbed, options.troupe.resolve()), []
     counts: Counter[str] = Counter()
-    chosen = [case for case in cases() if options.only in case.title and options.edition in (None, *case.editions)]
-    for number, case in enumerate(chosen):
-        outcomes = []
-        for edition in case.editions:
-            expected, different = compare(tools, case, tools.write(case, edition, f"c{number}-{edition}"), counts)
-            outcomes.append(expected)
-            if different:
-                problems.append(f"{case.title}, edition {edition}\n  run: {expected}\n  different: {different}")
-        if not any(outcomes):
-            problems.append(f"{case.title}: `troupe run` printed nothing in any edition")
-        if (len(set(outcomes)) > 1) != (case.title in EDITIONS_DIFFER):
-            problems.append(f"{case.title}: `EDITIONS_DIFFER` does not match\n  " + "\n  ".join(map(str, outcomes)))
+    for number, case in enumerate(cases(options.pages)):
+        if options.only not in case.title or (case.has_only_trees and not options.trees):
+            continue
+        expected, different = compare(tools, case, tools.write(case, f"c{number}"), counts)
+        if expected is None:
+            problems.append(f"{case.title}: `troupe run` printed nothing")
+        if different:
+            problems.append(f"{case.title}\n  run: {expected}\n  different: {different}")
     print(f"compared with `troupe run`: {dict(counts)}")
     if problems or not counts:
         raise Failure("\n".join(problems) or "no case has run")

@@ -1,5 +1,5 @@
 // Workers that keep results in their state which could depend on the processor or the C library.
-"use edition 2";
+import { step, until, workflow } from "troupe";
 
 const EDGES = [0, -0, 1, -1, 0.5, -2.5, 2 ** 31, -(2 ** 31) - 1, 2 ** 53, 2 ** 63, -(2 ** 64), 1e21, 1e300, 5e-324, Infinity, -Infinity, NaN];
 const ARRAYS = [Int8Array, Uint8ClampedArray, Int16Array, Uint32Array, Int32Array, Float32Array, Float64Array];
@@ -27,11 +27,13 @@ const PROBES = {
     .map(pattern => [...`Straße ΟΔΟΣ K 😀 ${numbers(seed)}`.matchAll(pattern)].map(match => [match.index, ...match])),
 };
 
-export const Numbers = act(async () => {
-  const results = [];
-  for (;;) {
-    const { seed } = await receive();
-    for (const probe of Object.values(PROBES)) results.push(probe(seed));
+export const Numbers = workflow(class {
+  #results = [];
+
+  run() { return until(() => false); }
+
+  probe(seed) {
+    for (const probe of Object.values(PROBES)) this.#results.push(probe(seed));
   }
 });
 
@@ -43,8 +45,16 @@ export const NanInTree = act((self, { config }) => withState(() => 0, state => s
   whileLoop(() => waitFor(() => true)),
 ])));
 
-export const NanInStep = act(async (self, { config }) => attempt(async () => {
-  const value = nan(config);
-  await step("compute", async () => value);
-  for (;;) await receive();
-}, { retry: { attempts: 2 } }));
+export const NanInStep = workflow(class {
+  seed = 0;
+
+  run(input) {
+    return step("wait", async () => {
+      const value = nan(input);
+      await step("compute", async () => value);
+      await until(() => false);
+    }, { rerun: true, retry: { attempts: 2 } });
+  }
+
+  probe(seed) { this.seed = seed; }
+});

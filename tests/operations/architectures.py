@@ -29,9 +29,9 @@ from testbed import ROOT, Failure, Testbed, environment, main, plain_request, ru
 
 PATIENCE_S = 600
 SAMPLES = ("intl/numbers", "intl/dates", "intl/text", "crypto/subtle", "crypto/node", "language/built-ins")
-SAMPLE_WORKER = """"use edition 2";
+SAMPLE_WORKER = """import { sleep, workflow } from "troupe";
 import { work } from "./%s.js";
-export const Sample = act(async () => JSON.stringify(await work(() => sleep(1))), { budget: 50 });
+export const Sample = workflow(async () => JSON.stringify(await work(() => sleep(1))), { budget: 50 });
 """
 
 
@@ -148,7 +148,7 @@ def cluster(testbed: Testbed, native: Path, emulated: Path) -> None:
             node.start()
             mixed.await_ready()
             for instance in instances:
-                mixed.command("send", instance, json.dumps({"seed": seed}))
+                mixed.command("send", instance, json.dumps({"type": "probe", "args": [seed]}))
                 mixed.compare(instance)
 
     samples = shutil.copytree(ROOT / "tests/platform", testbed.directory / "samples")

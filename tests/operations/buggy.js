@@ -1,7 +1,7 @@
-"use edition 2";
+import { sleep, workflow } from "troupe";
 
-// A worker whose runs are suspended by a bug, if they start without a configuration.
-export const Buggy = act(async (self, { config }) => {
+// A workflow whose runs are suspended by a bug, if they start without an input.
+export const Buggy = workflow(async input => {
   await sleep(1);
-  return config.order.total;
+  return input.order.total;
 });

@@ -18,15 +18,19 @@ from steps import back_up
 from testbed import Cluster, Failure, Testbed, main, tool
 from workload import Client
 
-COUNTER = "export const Counter = act(class { total = 0; add(n) { return this.total += n; } });"
+COUNTER = """
+import { actor } from "troupe";
+
+export const Counter = actor(class { total = 0; add(n) { return this.total += n; } });
+"""
 PRICES = """
-"use edition 2";
 import Decimal from "decimal.js";
+import { actor } from "troupe";
 import { z } from "zod";
 
 const Line = z.object({ sku: z.string(), price: z.string(), count: z.number().int().positive() });
 
-export const Prices = act(class {
+export const Prices = actor(class {
   quote(line: unknown) {
     const { price, count } = Line.parse(line);
     return new Decimal(price).times(count).plus(FEE).toFixed(2);

@@ -1,16 +1,17 @@
 // The workers of exhaustion.py.
+import { actor, emit, sleep, until, workflow } from "troupe";
 
-export const Waiter = act(async () => receive());
+export const Waiter = workflow(async () => until(() => false));
 
-export const Images = act(async (self, { outbox }) => {
+export const Images = workflow(async () => {
   for (let number = 0; number < 10; number++) {
-    send(outbox, { png: "A".repeat(2e6) });
+    emit({ png: "A".repeat(2e6) });
     await sleep(0);
   }
   return "done";
 });
 
-export const Hoarder = act(class {
+export const Hoarder = actor(class {
   text = "";
   fill() {
     this.text += "line of a report ".repeat(1000);

@@ -111,9 +111,9 @@ def fill_disks(cluster: Cluster) -> None:
         await_service(cluster, node)
     for node in cluster.nodes:
         expect(cluster, node, "/readyz", 503)
-    status, text = cluster.request(cluster.nodes[0], "POST", "/v1/workers/Waiter/instances/2/messages", "{}")
+    status, text = cluster.request(cluster.nodes[0], "POST", "/v1/workers/Waiter/instances", '{"key": "2"}')
     if "E-disk-full" not in text:
-        raise Failure(f"a message to full disks got {status}: {text}")
+        raise Failure(f"a start on full disks got {status}: {text}")
 
 
 def escape_full_disks(cluster: Cluster) -> Backup:

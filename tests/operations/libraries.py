@@ -11,6 +11,7 @@ import argparse
 import json
 import os
 import shutil
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
@@ -20,15 +21,26 @@ PACKAGES = (
     "@langchain/core@1.5.1 @langchain/langgraph@1.7.5 zod@4.6.7 @mastra/core@1.85.0 @ai-sdk/openai-compatible@3.0.103 "
     "unified@11.0.5 remark-parse@11.0.0 remark-gfm@4.0.1 remark-rehype@11.1.2 rehype-stringify@10.0.1"
 )
-ASK = """"use edition 2";
-const ask = async () => { state({ asks: true }); return (await receive()).by; };
+WORKFLOW = """
+export const %s = workflow(class {
+  isAsking = false;
+  approver = null;
+
+  run() {
+    return %s(async () => {
+      this.isAsking = true;
+      await until(() => this.approver);
+      return this.approver;
+    });
+  }
+
+  approve(name) { this.approver = name; }
+});
 """
+# The scripts, each with the module that it imports and the functions that become its workflows.
 SCRIPTS = {
-    "workers.js": """import { publish, refund } from "./libraries.test.mjs";
-export const Publish = act(async () => publish(ask));
-export const Refund = act(async () => refund(ask));""",
-    "support.js": """import { support } from "./mastra.test.mjs";
-export const Support = act(async () => support(ask));""",
+    "workers.js": ("libraries.test.mjs", ("publish", "refund")),
+    "support.js": ("mastra.test.mjs", ("support",)),
 }
 REFERENCE = """import { publish, refund } from "./libraries.test.mjs";
 import { support } from "./mastra.test.mjs";
@@ -38,8 +50,14 @@ console.log(JSON.stringify({ Publish: await publish(ask), Refund: await refund(a
 VARIABLES = {"MASTRA_TELEMETRY_DISABLED": "1", "MASTRA_OFFLINE": "true"}
 
 
+def source(module: str, functions: Sequence[str]) -> str:
+    imports = f'import {{ until, workflow }} from "troupe";\nimport {{ {", ".join(functions)} }} from "./{module}";\n'
+    return imports + "".join(WORKFLOW % (function.title(), function) for function in functions)
+
+
 def is_asking(cluster: Cluster, worker: str) -> bool:
-    return "asks" in cluster.command("get", f"{worker}/1")
+    instance = json.loads(cluster.command("get", f"{worker}/1", "--output", "json"))
+    return any(fields["isAsking"] for fields in instance["state"])
 
 
 def test(testbed: Testbed) -> None:
@@ -50,11 +68,10 @@ def test(testbed: Testbed) -> None:
     project = testbed.directory / "project"
     project.mkdir()
     (project / "package.json").write_text('{ "type": "module" }')
-    (project / "troupe.project.json").write_text(json.dumps({"edition": 2, "variables": VARIABLES}))
-    for name, text in SCRIPTS.items():
-        (project / name).write_text(ASK + text)
-    for name in ("libraries.test.mjs", "mastra.test.mjs"):
-        shutil.copy(Path(__file__).with_name(name), project)
+    (project / "troupe.project.json").write_text(json.dumps({"variables": VARIABLES}))
+    for name, (module, functions) in SCRIPTS.items():
+        (project / name).write_text(source(module, functions))
+        shutil.copy(Path(__file__).with_name(module), project)
     options = ("--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
     run("npm", "install", *options, *PACKAGES.split(), cwd=project, env=os.environ)
     expected = json.loads(run("node", "--input-type=module", "-e", REFERENCE, cwd=project, env=os.environ | VARIABLES))
@@ -71,7 +88,7 @@ def test(testbed: Testbed) -> None:
         node.start()
     until("the nodes to be ready", cluster.is_ready)
     for worker, wanted in expected.items():
-        cluster.command("send", f"{worker}/1", '{"by":"Ann"}')
+        cluster.command("call", f"{worker}/1", "approve", "Ann")
         result = json.loads(cluster.command("result", f"{worker}/1", "--wait"))
         if result != wanted:
             raise Failure(f"{worker} returned {result}, but Node.js {wanted}")

@@ -29,18 +29,19 @@ DEFAULT_LIMITS = {"turn_instructions": 10_000_000}
 # Built-ins cost the same in each call, so a fraction of the default limits is enough to measure them.
 SMALL_LIMITS = {"turn_instructions": 100_000, "turn_allocated_bytes": (64 << 20) // 100, "turn_regex_steps": 100_000}
 
+IMPORTS = 'import { call, FinalError, race, saga, send, sleep, state, step, until, workflow } from "troupe";'
 SCOPES = {
     "none": "f()",
-    "attempt": "attempt(f, { retry: { attempts: 3 } })",
-    "saga": "saga(async undo => { undo(() => {}); await f(); })",
+    "rerun": "step('s' + n, f, { rerun: true, retry: { attempts: 3 } })",
+    "saga": "saga(async () => { await step('u' + n, () => {}, { undo: () => {} }); await f(); })",
     "step": "step('s' + n, f)",
     "race": "race([f, () => sleep(1e6)])",
 }
 OPERATIONS = {
     "return": "await n",
-    "throw": "await n; throw Object.assign(new Error('no'), { passing: false })",
-    "call": "await call(worker('Ledger'), { n })",
-    "send": "send(worker('Ledger'), { n })",
+    "throw": "await n; throw new FinalError('no')",
+    "call": "await call('Ledger', { n })",
+    "send": "send('Ledger', { n })",
     "sleep": "await sleep(1e6)",
     "until": "await until(() => turn >= n); turn++",
     "timer": "timers.push(setTimeout(() => {}, 1e6)); if (n % 2) clearTimeout(timers[n >> 1])",
@@ -74,19 +75,22 @@ VALUES = {
     "bigints": ("Array(1000).fill(7n ** 20000n)", "v[0]++"),
 }
 FOREVER = "for (let n = 0; ; n++)"
+IN_RERUN = "await step('outer', async () => { %s }, { rerun: true });"
 USES = {
     "until": f"{FOREVER} await until(() => {{ CHANGE; return true; }});",
     "many conditions": "for (let n = 0; n < 9000; n++) until(() => { CHANGE; return false; }).then(); "
     f"{FOREVER} await until(() => true);",
-    "key": f"{FOREVER} try {{ send(worker('Ledger'), 0, {{ key: v }}); }} catch {{}}",
-    "option": f"{FOREVER} try {{ receive(undefined, v); }} catch {{}}",
+    "key": f"{FOREVER} try {{ await step('s', () => {{}}, {{ key: v }}); }} catch {{}}",
+    "option": f"{FOREVER} try {{ await until(() => true, v); }} catch {{}}",
     "duration": f"{FOREVER} try {{ sleep(v); }} catch {{}}",
-    "message": f"{FOREVER} try {{ send(worker('Ledger'), [v, new Map()]); }} catch {{}}",
-    "state": f"{FOREVER} try {{ state(v, {{ name: v }}); }} catch {{}}",
-    "failed undo": f"{FOREVER} await saga(undo => {{ undo(() => {{ throw v; }}); throw 0; }}).catch(() => {{}});",
-    "rejection": "for (let n = 0; n < 100; n++) Promise.reject(v); await receive();",
-    "step input": f"await attempt(async () => {{ {FOREVER} await step('s', () => {{ v; }}); }}, {{ retry: {{}} }});",
-    "step result": f"await attempt(async () => {{ {FOREVER} await step('s', () => v); }}, {{ retry: {{}} }});",
+    "message": f"{FOREVER} try {{ send('Ledger', [v, new Map()]); }} catch {{}}",
+    "state": f"{FOREVER} try {{ state(v, {{ as: v }}); }} catch {{}}",
+    "failed undo": f"{FOREVER} await saga(async () => {{ "
+    "await step('s', () => {}, { repeat: true, undo: () => { throw new FinalError('no', { cause: v }); } }); "
+    "throw new FinalError('no'); }).catch(() => {});",
+    "rejection": "for (let n = 0; n < 100; n++) Promise.reject(v); await until(() => false);",
+    "step input": IN_RERUN % f"{FOREVER} await step('s', () => {{ v; }}, {{ repeat: true }});",
+    "step result": IN_RERUN % f"{FOREVER} await step('s', () => v, {{ repeat: true }});",
 }
 
 
@@ -94,7 +98,7 @@ USES = {
 class Probe:
     name: str
     worker: str
-    message: dict[str, Any]
+    input: object = None
 
 
 class Node:
@@ -130,13 +134,13 @@ class Node:
         """Returns the CPU time of a probe for each limit that it was charged. It is cut off at about `limit_ms`."""
         is_divisible = probe.worker != "Probe"
         earlier_limits = self.charged_limits() if is_divisible else 0
-        path, before = f"/v1/workers/{probe.worker}/instances/{next(self.keys)}", self.cpu_ms()
+        start, before = {"key": str(next(self.keys)), "input": probe.input}, self.cpu_ms()
 
         def time_per_limit() -> float:
             limits = self.charged_limits() - earlier_limits if is_divisible else 0
             return (self.cpu_ms() - before) / max(limits, 1)
 
-        self.connection.request("POST", f"{path}/messages?wait=turn", json.dumps(probe.message))
+        self.connection.request("POST", f"/v1/workers/{probe.worker}/instances?wait=turn", json.dumps(start))
         while not select.select([self.connection.sock], [], [], 0.1)[0]:
             if self.cpu_ms() - before > limit_ms:
                 used = time_per_limit()
@@ -154,31 +158,31 @@ class Node:
 
 
 def built_ins(node: Node) -> Iterator[Probe]:
-    listed = run(node.troupe, "call", "Probe/list", "list", "--url", node.server.url)
+    listed = run(node.troupe, "call", "Probes/all", "list", "--url", node.server.url)
     for kind, owner, name, lists in json.loads(json.loads(listed)):
         for values in lists:
             title = f"{kind} {owner}{'.' * bool(name)}{name}({', '.join(values)})"
-            yield Probe(title, "Probe", {"type": "repeat", "args": [kind, owner, name, values]})
+            yield Probe(title, "Probe", [kind, owner, name, values])
 
 
 def scheduler_script() -> tuple[str, list[Probe]]:
     """Returns a script with a worker for each probe of the scheduler, and those probes."""
-    lines, probes = ['"use edition 2";', "export const Loop = act(class { run() { for (;;); } });"], []
+    lines, probes = [IMPORTS, "export const Loop = workflow(async () => { for (;;); });"], []
     for number, names in enumerate(itertools.product(SCOPES, OPERATIONS, SHAPES)):
         scope, operation, shape = names
         lines.append(
-            f"export const W{number} = act(async () => {{ await receive(); let turn = 0; const timers = []; "
+            f"export const W{number} = workflow(async () => {{ let turn = 0; const timers = []; "
             f"const scope = (n, f) => {SCOPES[scope]}; const work = async n => {{ {OPERATIONS[operation]}; }}; "
             f"{SHAPES[shape]} }});"
         )
-        probes.append(Probe(f"scheduler {operation} in {scope} ({shape})", f"W{number}", {"type": "run"}))
+        probes.append(Probe(f"scheduler {operation} in {scope} ({shape})", f"W{number}"))
     for (value, (create, change)), (use, body) in itertools.product(VALUES.items(), USES.items()):
         worker = f"W{len(probes)}"
         lines.append(
-            f"export const {worker} = act(async () => {{ await receive(); const v = {create}; "
+            f"export const {worker} = workflow(async () => {{ const v = {create}; "
             f"{body.replace('CHANGE', change)} }});"
         )
-        probes.append(Probe(f"scheduler {use} with {value}", worker, {"type": "run"}))
+        probes.append(Probe(f"scheduler {use} with {value}", worker))
     return "\n".join(lines), probes
 
 
@@ -220,7 +224,7 @@ def test(testbed: Testbed) -> None:
     script = testbed.directory / "scheduler.js"
     script.write_text(source)
     node = Node(testbed, troupe, script, DEFAULT_LIMITS)
-    slow += survey(node, Probe("loop", "Loop", {"type": "run"}), probes, options)
+    slow += survey(node, Probe("loop", "Loop"), probes, options)
     if slow:
         raise Failure(f"{len(slow)} probes took more than {options.factor:g} times as long as an empty loop")
 

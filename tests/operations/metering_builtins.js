@@ -1,4 +1,6 @@
 // The probes of metering.py for built-ins and operators. Each repeats one operation until the turn reaches a limit.
+import { actor, workflow } from "troupe";
+
 const SIZE = 20_000;
 const numbers = () => Array.from({ length: SIZE }, (_, at) => at);
 const chain = () => {
@@ -98,14 +100,15 @@ function operation(kind, global, name) {
 // Computed during the build, whose limits are higher than those of the test's turns.
 const LIST = JSON.stringify([...probes()]);
 
-export const Probe = act(class {
+export const Probes = actor(class {
   list() { return LIST; }
+});
 
-  repeat(kind, global, name, values) {
-    const run = operation(kind, global, name);
-    const [a, b, c] = values.map(value => VALUES[value]);
-    for (;;) {
-      try { run(a, b, c); } catch { /* A failure must be metered too. */ }
-    }
+// A workflow, because the first turn of an actor's method has higher limits.
+export const Probe = workflow(async ([kind, global, name, values]) => {
+  const run = operation(kind, global, name);
+  const [a, b, c] = values.map(value => VALUES[value]);
+  for (;;) {
+    try { run(a, b, c); } catch { /* A failure must be metered too. */ }
   }
 });

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Migrates async workers on three nodes, in three scenarios.
+"""Migrates workflows on three nodes, in three scenarios.
 
 orders        A job migrates waiting orders by replay, and a node is killed midway. Every order must move, and perform
               each step exactly once.
@@ -83,6 +83,8 @@ def migrate_and_kill(cluster: Cluster, victim: Server, source: str) -> None:
 
 def orders(cluster: Cluster, options: argparse.Namespace) -> None:
     client = client_of(cluster, cluster.nodes[0])
+    for script in (SERVICES, ORDERS):
+        client.deploy(script.name, script.read_text())
     place(client, options.runs)
     source = edited(ORDERS.read_text(), '"shipped"', '"sent"')
     # The leader of the system group runs the job. The API does not name it, so each node is killed in one migration.
@@ -104,7 +106,7 @@ class Subscription:
         for script in (SERVICES, PLANS):
             self.client.deploy(script.name, script.read_text())
         self.allow(rounds)
-        start = {"key": ACCOUNT, "config": {"account": ACCOUNT}}
+        start = {"key": ACCOUNT, "input": {"account": ACCOUNT}}
         self.client.request("POST", "/workers/Plan/instances?wait=turn", start)
 
     def state(self, worker: str) -> Any:
@@ -133,7 +135,9 @@ class Subscription:
         def try_verification() -> bool:
             view = self.client.request("GET", f"/workers/Plan/instances/{ACCOUNT}/verification")
             expect(f"the difference in {view}", view.get("first_difference"), None)
-            oldest_steps.add(view["from"])
+            # A replay starts at a snapshot, and this short a history sometimes has none.
+            if "from" in view:
+                oldest_steps.add(view["from"])
             return len(oldest_steps) > PRUNINGS
 
         deadline = time.monotonic() + COMMAND_SECONDS
@@ -153,7 +157,7 @@ class Subscription:
         charges: dict[str, int] = billing["roundsByPrice"]
         total = sum(int(cents) * count for cents, count in charges.items())
         expect("repeated or skipped rounds", billing["outOfOrder"], 0)
-        expect("the plan's state", self.state("Plan"), {"rounds": billing["rounds"], "total": total})
+        expect("the plan's state", self.state("Plan"), {"rounds": billing["rounds"], "total": total, "isDue": False})
         return charges
 
 
@@ -166,7 +170,7 @@ def subscription(cluster: Cluster, options: argparse.Namespace) -> None:
     print(f"a waiting loop took a new price after {options.rounds} rounds", flush=True)
 
     plan.allow(2**53)
-    plan.client.request("POST", f"/workers/Plan/instances/{ACCOUNT}/messages", {"type": "RENEW"})
+    plan.client.call("Plan", ACCOUNT, "renew")
     plan.await_round(options.rounds + 100)
     plan.verify_during_pruning()
     plan.reprice(1500)
@@ -185,7 +189,7 @@ def pollers(cluster: Cluster, _: argparse.Namespace) -> None:
     troupe(cluster, node, "deploy", str(script))
     client = client_of(cluster, node)
     for key in range(POLLER_COUNT):
-        client.request("POST", "/workers/Poller/instances?wait=turn", {"key": str(key), "config": {"polls": 10_000}})
+        client.request("POST", "/workers/Poller/instances?wait=turn", {"key": str(key), "input": {"polls": 10_000}})
     helper = "async function pause() {\n  await sleep(250);\n}\n"
     script.write_text(edited(POLLERS.read_text(), "sleep(250)", "pause()") + helper)
     troupe(cluster, node, "deploy", str(script))

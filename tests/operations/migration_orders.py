@@ -15,7 +15,7 @@ from testbed import Failure, until
 
 ORDERS = Path(__file__).with_name("migration_orders.ts")
 SERVICES = Path(__file__).with_name("migration_services.ts")
-# The number of orders that share a starter and a backend.
+# The number of orders that share a `Batch` and a backend.
 BATCH = 20
 ACTIONS = ("validate", "screen", "tax", "reserve", "charge", "invoice", "reward", "label", "pick", "ship")
 
@@ -73,12 +73,13 @@ def batches(runs: int) -> list[range]:
 
 
 def place(client: Client, runs: int) -> None:
-    """Deploys the scripts, and takes the orders 0 to `runs - 1` through their ten steps."""
-    for script in (SERVICES, ORDERS):
-        client.deploy(script.name, script.read_text())
+    """Takes the orders 0 to `runs - 1` through their ten steps."""
 
     def start(ids: range) -> None:
-        expect("a starter's reply", client.call("Starter", ids[0], "place", str(ids[0]), list(ids)), None)
+        for order in ids:
+            body = {"key": str(order), "input": {"id": order, "ledger": str(ids[0])}}
+            client.request("POST", "/workers/Order/instances", body)
+        expect("a batch's reply", client.call("Batch", ids[0], "awaitConfirmed", len(ids)), None)
 
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(start, batches(runs)))
@@ -88,9 +89,9 @@ def complete(client: Client, ids: Iterable[int], status: str) -> None:
     """Completes orders, which must return `status`."""
 
     def pack(order: int) -> None:
-        path = f"/workers/Order/instances/{order}/messages?wait=reply"
-        result = client.request("POST", path, {"type": "PACKED", "id": order})
-        expect(f"the result of order {order}", result, {"cents": 540 + order, "status": status})
+        client.call("Order", order, "pack")
+        outcome = client.request("GET", f"/workers/Order/instances/{order}/result?wait=60000")
+        expect(f"the result of order {order}", outcome.get("result"), {"cents": 540 + order, "status": status})
 
     with ThreadPoolExecutor(16) as pool:
         list(pool.map(pack, ids))

@@ -1,15 +1,25 @@
 // A subscription that charges in an endless loop. migration_drill.py edits its price.
-"use edition 2";
+import { remote, step, until, workflow } from "troupe";
 
 const PRICE = 900;
 
-export const Plan = act(async (_self, { config }) => {
-  const billing = remote("Billing", config.account);
-  const paid = state({ rounds: 0, total: 0 });
-  for (;;) {
-    const { cents, isDue } = await step("charge", () => billing.charge(paid.rounds, PRICE));
-    paid.rounds += 1;
-    paid.total += cents;
-    if (!isDue) await receive(m => m.type === "RENEW");
+export const Plan = workflow(class {
+  rounds = 0;
+  total = 0;
+  isDue = true;
+
+  async run({ account }: { account: string }): Promise<never> {
+    const billing = remote("Billing", account);
+    for (;;) {
+      const { cents, isDue } = await step("charge", () => billing.charge(this.rounds, PRICE), { repeat: true });
+      this.rounds += 1;
+      this.total += cents;
+      this.isDue = isDue;
+      await until(() => this.isDue);
+    }
+  }
+
+  renew(): void {
+    this.isDue = true;
   }
 });

@@ -1,7 +1,7 @@
-// The workers that orders and plans call. They are a script of their own, so that the migrations leave them alone.
-"use edition 2";
+// The actors that orders and plans call. They are a script of their own, so that the migrations leave them alone.
+import { actor, until } from "troupe";
 
-export const Backend = act(class {
+export const Backend = actor(class {
   calls: Record<string, number> = {};
 
   // Does not deduplicate, so that a repeated request shows in the counts.
@@ -12,12 +12,11 @@ export const Backend = act(class {
   }
 });
 
-export const Starter = act(class {
+export const Batch = actor(class {
   confirmed = 0;
 
-  async place(ledger: string, ids: number[]): Promise<void> {
-    for (const id of ids) send(worker("Order", String(id)), { type: "PLACE", id, ledger });
-    await until(() => this.confirmed >= ids.length);
+  async awaitConfirmed(count: number): Promise<void> {
+    await until(() => this.confirmed >= count);
   }
 
   confirm(): void {
@@ -25,7 +24,7 @@ export const Starter = act(class {
   }
 }, { concurrent: ["confirm"] });
 
-export const Counter = act(class {
+export const Counter = actor(class {
   total = 0;
 
   add(amount: number): number {
@@ -33,7 +32,7 @@ export const Counter = act(class {
   }
 });
 
-export const Billing = act(class {
+export const Billing = actor(class {
   rounds = 0;
   limit = 0;
   outOfOrder = 0;

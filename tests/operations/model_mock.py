@@ -69,5 +69,5 @@ class ModelMock:
         project = testbed.directory / "project"
         shutil.copytree(tool("packages.sh").parent / "node_modules/openai", project / "node_modules/openai")
         variables = {"OPENAI_BASE_URL": f"http://{self.address}/v1", "OPENAI_API_KEY": key}
-        (project / "troupe.project.json").write_text(json.dumps({"edition": 2, "variables": variables}))
+        (project / "troupe.project.json").write_text(json.dumps({"variables": variables}))
         return Path(shutil.copy(script, project))

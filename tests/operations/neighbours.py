@@ -18,8 +18,10 @@ from testbed import Cluster, Failure, Testbed, main, until
 from workload import Client
 
 SCRIPT = """
-export const Counter = act(class { total = 0; add(n) { return this.total += n; } });
-export const Busy = act(async () => {
+import { actor, sleep, workflow } from "troupe";
+
+export const Counter = actor(class { total = 0; add(n) { return this.total += n; } });
+export const Busy = workflow(async () => {
   for (let sum = 0; ; await sleep(0)) for (let n = 0; n < ROUNDS; n++) sum = (sum + n) % 7;
 });
 """

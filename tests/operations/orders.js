@@ -1,6 +1,7 @@
 // The workers of payments.py: three ways to charge an order. None of them chooses an idempotency key.
 // @ts-expect-error: payments.py installs the package beside a copy of this file.
 import Stripe from "stripe";
+import { actor, saga, step, until, workflow } from "troupe";
 
 // payments.py also writes the manifest that defines this variable.
 const stripe = new Stripe("sk_test_mock", { host: "127.0.0.1", port: process.env.MOCK_PORT, protocol: "http" });
@@ -15,32 +16,43 @@ function receipt(order, payment) {
   return { charge: payment.id, city: order.address.city };
 }
 
-export const StepOrder = act(async () => {
-  const visible = state({ receipt: {} });
-  const order = await receive(m => m.type === "place");
-  await receive(m => m.type === "pay");
-  await saga(async () => {
-    const payment = await step("charge", () => charge(order), {
-      retry,
-      undo: paid => stripe.refunds.create({ charge: paid?.id }),
+export const SagaOrder = workflow(class {
+  isPayable = false;
+  receipt = {};
+
+  async run(order) {
+    await until(() => this.isPayable);
+    await saga(async () => {
+      const payment = await step("charge", () => charge(order), {
+        retry,
+        undo: paid => stripe.refunds.create({ charge: paid.id }),
+      });
+      this.receipt = receipt(order, payment);
     });
-    visible.receipt = receipt(order, payment);
-  });
+  }
+
+  pay() { this.isPayable = true; }
 });
 
-export const AttemptOrder = act(async () => {
-  const visible = state({ receipt: {} });
-  const order = await receive(m => m.type === "place");
-  await receive(m => m.type === "pay");
-  const payment = await attempt(() => charge(order), { retry });
-  visible.receipt = receipt(order, payment);
+export const RerunOrder = workflow(class {
+  isPayable = false;
+  receipt = {};
+
+  async run(order) {
+    await until(() => this.isPayable);
+    const payment = await step("charge", () => charge(order), { retry, rerun: true });
+    this.receipt = receipt(order, payment);
+  }
+
+  pay() { this.isPayable = true; }
 });
 
-export const ClassOrder = act(class {
+export const ActorOrder = actor(class {
   order = {};
   receipt = {};
 
   place(order) { this.order = order; }
+
   async pay() {
     const payment = await step("charge", () => charge(this.order), { retry });
     this.receipt = receipt(this.order, payment);

@@ -22,15 +22,19 @@ from testbed import HOST, Cluster, Failure, Testbed, main, run, tool, until
 from transfers import RoamingClient
 
 SCRIPT = Path(__file__).with_name("orders.js")
-WORKERS = ("StepOrder", "AttemptOrder", "ClassOrder")
+WORKERS = ("SagaOrder", "RerunOrder", "ActorOrder")
 BUG, FIX = "order.address.city", "order.address?.city"
 BATCHES = 6
 # Enough for each worker to meet each fault of the mock, and to be in each batch.
 MIN_ORDERS = 42
 
 
+def worker_of(order: int) -> str:
+    return WORKERS[order % len(WORKERS)]
+
+
 def instance_path(order: int) -> str:
-    return f"/v1/workers/{WORKERS[order % len(WORKERS)]}/instances/{order}"
+    return f"/v1/workers/{worker_of(order)}/instances/{order}"
 
 
 def cents(order: int) -> int:
@@ -44,7 +48,7 @@ class Shop:
         self.project = testbed.directory / "shop"
         shutil.copytree(tool("stripe.sh").parents[1], self.project / "node_modules")
         self.stripe = StripeMock()
-        manifest = {"edition": 2, "variables": {"MOCK_PORT": str(self.stripe.server_port)}}
+        manifest = {"variables": {"MOCK_PORT": str(self.stripe.server_port)}}
         (self.project / "troupe.project.json").write_text(json.dumps(manifest))
         self.cluster = Cluster(testbed, troupe, {"http_allow": [f"{HOST}:{self.stripe.server_port}"]}, {})
         self.client = RoamingClient(self.cluster)
@@ -54,17 +58,23 @@ class Shop:
         (self.project / SCRIPT.name).write_text(source)
         self.cluster.command("deploy", self.project / SCRIPT.name)
 
-    def send(self, order: int, kind: str, **fields: object) -> None:
-        self.client.insist("POST", f"{instance_path(order)}/messages", {"type": kind, **fields}, f"{kind}-{order}")
+    def call(self, order: int, method: str, *args: object) -> None:
+        message = {"type": method, "args": args}
+        self.client.insist("POST", f"{instance_path(order)}/messages", message, f"{method}-{order}")
 
     def place(self, orders: Sequence[int], has_address: bool = True) -> None:
         address = {"address": {"city": "Bern"}} if has_address else {}
         for order in orders:
-            self.send(order, "place", id=order, cents=cents(order), **address)
+            details = {"id": order, "cents": cents(order), **address}
+            if worker_of(order) == "ActorOrder":
+                self.call(order, "place", details)
+            else:
+                start = {"key": str(order), "input": details}
+                self.client.insist("POST", f"/v1/workers/{worker_of(order)}/instances", start, f"place-{order}")
 
     def pay(self, orders: Sequence[int]) -> None:
         for order in orders:
-            self.send(order, "pay")
+            self.call(order, "pay")
 
     def pay_and_hold(self, orders: Sequence[int]) -> list[int]:
         """Returns the orders whose charges the mock has made, and does not answer until it is released."""

@@ -12,8 +12,6 @@ from typing import Any
 from testbed import Failure, Server, Testbed, environment, plain_request, run, until
 from typescript_sdk import link_sdk
 
-MANIFEST = '{ "edition": 3, "retries": "requests" }'
-
 
 class PlainCluster:
     """The nodes share one NATS server. Each subdirectory of the testbed can hold one cluster."""
@@ -38,7 +36,6 @@ class PlainCluster:
     def deploy(self, source: str) -> None:
         project = self.testbed.directory / self.name / "project"
         project.mkdir(exist_ok=True)
-        (project / "troupe.project.json").write_text(MANIFEST)
         (project / "workers.ts").write_text(source)
         self.command("deploy", project / "workers.ts")
 

@@ -1,16 +1,23 @@
 // The workers of restores.py.
+import { actor, sleep, step, until, workflow } from "troupe";
 
 // Charges the order once it is released. The call has a single attempt.
-export const Order = act(async (self, { config }) => {
-  await receive(message => message.type === "release");
-  if (config.delay) await sleep(config.delay);
-  const response = await fetch(`${config.ledger}/${config.id}`, { method: "POST", timeout: config.timeout });
-  return response.text();
+export const Order = workflow(class {
+  isReleased = false;
+
+  async run({ id, ledger, delay, timeout }) {
+    await until(() => this.isReleased);
+    if (delay) await sleep(delay);
+    const charge = async () => (await fetch(`${ledger}/${id}`, { method: "POST", timeout })).text();
+    return step("charge", charge, { retry: false });
+  }
+
+  release() { this.isReleased = true; }
 });
 
 // Makes the backup large enough for several parts.
-export const Ballast = act(async () => {
-  const kept = await receive();
-  await receive();
-  return kept;
+export const Ballast = actor(class {
+  text = "";
+
+  keep(text) { this.text = text; }
 });

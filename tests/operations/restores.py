@@ -92,7 +92,7 @@ class Drill:
     def release(self, orders: Sequence[int]) -> None:
         for order in orders:
             path = f"/v1/workers/Order/instances/{order}/messages"
-            self.client.insist("POST", path, {"type": "release"}, f"release-{order}")
+            self.client.insist("POST", path, {"type": "release", "args": []}, f"release-{order}")
 
     def held(self) -> dict[int, Any]:
         """Returns the requests that `troupe cluster requests` lists, by order."""
@@ -111,8 +111,9 @@ class Drill:
 def back_up_and_continue(drill: Drill) -> None:
     """Takes two backups, of which only the one with a name of its own has the orders. Then finishes most orders."""
     drill.back_up(PREFIX)
+    ballast = {"type": "keep", "args": ["x" * (1 << 20)]}
     for number in range(10):
-        drill.client.insist("POST", f"/v1/workers/Ballast/instances/{number}/messages", "x" * (1 << 20), str(number))
+        drill.client.insist("POST", f"/v1/workers/Ballast/instances/{number}/messages", ballast, str(number))
     drill.place(WAITING, None, "1s")
     drill.place(SLEEPING, "15s", "1m")
     drill.place(CHARGING, None, "2m")

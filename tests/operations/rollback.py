@@ -2,33 +2,32 @@
 """Holds an upgrade of three nodes, returns to the last release, then upgrades again and finalizes, all under load.
 
 The commands are those of docs/operate/upgrade.md. Replicas of both releases must have equal states, every transfer
-and payment must happen exactly once, and the old release must restore a backup from the hold. Exit code: 0 if the test
-passed, 1 if it failed, 3 if a tool or the release is not available.
+and payment must happen exactly once, and the old release must run the workflows and actors that were deployed during
+the hold, and restore a backup from it. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool or the release is
+not available.
 """
 
 from __future__ import annotations
 
 import argparse
 import collections
-import contextlib
-import http.server
 import json
-import threading
 from pathlib import Path
 
 from memory import MemoryGuard
 from steps import Backup, await_redundancy, back_up, check_logs, groups, restore, settle
 from testbed import HOST, ROOT, Cluster, Failure, Server, Testbed, main, run, until
 from transfers import SCRIPT as ACCOUNTS
-from transfers import RoamingClient, Transfers
+from transfers import Transfers
 from upgrade import read_options, released_binary
+from upgrade_orders import WORKERS, WORKFLOWS, Bank, Orders
 
-RELEASE, HELD_VERSION = "531bb650", 6
-ORDERS = Path(__file__).with_name("rollback_orders.js")
-WORKFLOWS = Path(__file__).with_name("rollback_workflows.ts")
+HELD_VERSION = 7
+HELD_WORKERS = Path(__file__).with_name("rollback_held.js")
 HOLD = "TROUPE_HOLD_UPGRADE=true"
 FINALIZE = "troupe cluster finalize"
-GROUPS, RATE, ORDERS_PER_STEP = 2, 25, 5
+GROUPS, RATE = 2, 25
+DEPOSIT, REST = 30, 70
 
 
 def from_manual(text: str) -> str:
@@ -37,40 +36,15 @@ def from_manual(text: str) -> str:
     return text
 
 
-def instances(order: int) -> str:
-    """Returns the route of an order's worker. Every third order runs on edition 1, and the others are workflows."""
-    return f"/v1/workers/{'Purchase' if order % 3 else 'Order'}/instances"
-
-
-class Bank(http.server.ThreadingHTTPServer):
-    """Records the idempotency keys of each action on an order. It fails the first attempt, so every key is retried."""
-
-    def __init__(self) -> None:
-        keys = self.keys = collections.defaultdict[tuple[int, str], set[str]](set)
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_POST(self) -> None:
-                known = keys[int(self.rfile.read(int(self.headers["Content-Length"]))), self.path[1:]]
-                status = b"200 OK" if known else b"503 Service Unavailable"
-                known.add(self.headers["Idempotency-Key"])
-                with contextlib.suppress(OSError):
-                    self.wfile.write(b"HTTP/1.0 %b\r\nContent-Length: 0\r\n\r\n" % status)
-
-        super().__init__((HOST, 0), Handler)
-        self.address = f"{HOST}:{self.server_port}"
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-
 class Drill:
     """The cluster and its load."""
 
     def __init__(self, testbed: Testbed, old: Path, new: Path) -> None:
-        self.old, self.new, self.bank = old.resolve(), new.resolve(), Bank()
-        self.cluster = Cluster(testbed, old, {"groups": GROUPS, "http_allow": [self.bank.address]}, {})
-        self.client, self.transfers = RoamingClient(self.cluster), Transfers(self.cluster, RATE)
-        self.placed = self.shipped = self.revision = 0
-        self.cluster.command("deploy", ORDERS)
-        self.cluster.command("deploy", WORKFLOWS)
+        self.old, self.new, bank = old.resolve(), new.resolve(), Bank()
+        self.cluster = Cluster(testbed, old, {"groups": GROUPS, "http_allow": [bank.address]}, {})
+        self.transfers, self.orders = Transfers(self.cluster, RATE), Orders(self.cluster, bank)
+        self.revision = 0
+        self.open_sales: list[str] = []
 
     def run(self, command: str) -> str:
         return self.cluster.command(*from_manual(command).split()[1:])
@@ -85,26 +59,11 @@ class Drill:
             raise
         raise Failure(f"{arguments} was not refused")
 
-    def ship(self, end: int) -> None:
-        for order in range(self.shipped, end):
-            path = f"{instances(order)}/{order}/messages"
-            self.client.insist("POST", path, {"type": "ship", "args": []}, f"s{order}")
-        self.shipped = end
-
-    def trade(self) -> None:
-        """Places orders, and ships those from three steps ago, so that each saga outlives changes of the binary."""
-        for order in range(self.placed, self.placed + ORDERS_PER_STEP):
-            config = {"url": f"http://{self.bank.address}", "order": order}
-            start = {"key": str(order), "config": config}
-            self.client.insist("POST", instances(order), start, f"p{order}")
-        self.placed += ORDERS_PER_STEP
-        self.ship(max(0, self.placed - 4 * ORDERS_PER_STEP))
-
     def replace(self, node: Server, binary: Path, holds: bool = False) -> None:
         """Restarts a node with a binary, which must then apply what the others have logged in the meantime."""
         with self.transfers.phase(f"{node.name} runs the {'old' if binary == self.old else 'new'} release"):
             node.stop()
-            self.trade()
+            self.orders.trade()
             name, _, value = from_manual(HOLD).partition("=")
             node.command, node.options = [binary], {**node.options, "env": {name: value} if holds else {}}
             node.start()
@@ -134,9 +93,6 @@ class Drill:
         path.write_text(text)
         return path
 
-    def revised(self, script: Path) -> Path:
-        return self.write(script.name, script.read_text().replace("REVISION = 0", f"REVISION = {self.revision}"))
-
     def operate_held(self) -> None:
         """Does a held cluster's daily work, with the features of the last release."""
         cluster = self.cluster
@@ -147,37 +103,34 @@ class Drill:
         if FINALIZE not in cluster.command("doctor", "--url", f"https://{HOST}:{cluster.nodes[0].port}"):
             raise Failure("`troupe doctor` does not show the hold")
         self.revision += 1
-        orders = self.revised(ORDERS)
-        cluster.command("deploy", orders)
+        revised = WORKFLOWS.read_text().replace("REVISION = 0", f"REVISION = {self.revision}")
+        workflows = self.write(WORKFLOWS.name, revised)
+        cluster.command("deploy", workflows)
         accounts = ACCOUNTS.read_text().replace("daemon: true", f'daemon: true, retention: "{self.revision + 1}d"')
         cluster.command("deploy", "--migrate", self.write(ACCOUNTS.name, accounts))
-        self.trade()
+        self.orders.trade()
         # The old release must be able to apply the plan and its verdicts.
-        cluster.command("deploy", "--migrate", orders)
-        cluster.command("deploy", "--migrate", self.revised(WORKFLOWS))
-        cluster.command("deploy", self.second_edition())
-        cluster.command("start", "Second", "--key", str(self.revision))
+        cluster.command("deploy", "--migrate", workflows)
+        cluster.command("deploy", HELD_WORKERS)
+        self.start_sale(f"held-{self.revision}")
         self.compare_replicas()
 
-    def second_edition(self) -> Path:
-        return self.write("second.js", '"use edition 2";\nexport const Second = act(async () => step("one", () => 1));')
+    def start_sale(self, key: str) -> None:
+        sale = {"till": key, "deposit": DEPOSIT, "rest": REST}
+        self.cluster.command("start", "Sale", "--key", key, "--input", json.dumps(sale))
+        self.open_sales.append(key)
+
+    def finish_sales(self) -> None:
+        """Each sale has its own till, whose total shows a lost or repeated step."""
+        while self.open_sales:
+            key = self.open_sales.pop()
+            self.cluster.command("call", f"Sale/{key}", "pay")
+            if (cents := json.loads(self.cluster.command("result", f"Sale/{key}", "--wait"))) != DEPOSIT + REST:
+                raise Failure(f"the sale {key} has collected {cents} instead of {DEPOSIT + REST}")
 
     def expect_version(self, version: int) -> None:
         if (active := self.cluster.status()["semantics"]) != version:
             raise Failure(f"semantics version {active} is active instead of {version}")
-
-    def await_order(self, order: int) -> None:
-        path = f"{instances(order)}/{order}"
-        until(f"order {order}", lambda: self.client.insist("GET", path)["status"] == "completed")
-
-    def verify_orders(self) -> None:
-        self.ship(self.placed)
-        for order in range(self.placed):
-            self.await_order(order)
-            actions = {action: len(keys) for (number, action), keys in list(self.bank.keys.items()) if number == order}
-            if actions != {"charge": 1, "ship" if order % 5 else "refund": 1}:
-                raise Failure(f"the bank has these numbers of keys for order {order}: {actions}")
-        print(f"each of {self.placed} orders was charged once, and shipped or refunded once")
 
 
 def finalize(drill: Drill) -> None:
@@ -189,8 +142,10 @@ def finalize(drill: Drill) -> None:
         drill.expect_version(HELD_VERSION)
         drill.run(FINALIZE)
         drill.expect_version(HELD_VERSION + 1)
-        cluster.command("deploy", drill.second_edition())
-        drill.trade()
+        cluster.command("deploy", HELD_WORKERS)
+        drill.start_sale("finalized")
+        drill.finish_sales()
+        drill.orders.trade()
     drill.compare_replicas()
     last.stop()
     last.command = [drill.old]
@@ -216,14 +171,14 @@ def restore_held(cluster: Cluster, backup: Backup) -> None:
 
 
 def roll_back(testbed: Testbed, options: argparse.Namespace) -> None:
-    old = options.old or released_binary(RELEASE)
+    old = options.old or released_binary()
     with MemoryGuard(testbed):
         drill = Drill(testbed, old, options.troupe)
         cluster, transfers = drill.cluster, drill.transfers
         first, second, third = cluster.nodes
         transfers.start()
         settle(cluster, GROUPS)
-        drill.trade()
+        drill.orders.trade()
 
         cluster.troupe = drill.new
         drill.replace(first, drill.new, holds=True)
@@ -241,11 +196,14 @@ def roll_back(testbed: Testbed, options: argparse.Namespace) -> None:
             drill.replace(node, drill.old, holds=True)
         cluster.troupe = drill.old
         drill.expect_version(HELD_VERSION)
-        print(cluster.command("verify", "Order", "Charge", "Stock", "Purchase", "Shelf").strip())
+        drill.start_sale("returned")
+        drill.finish_sales()
+        print("the old release has continued and started workflows that were deployed during the hold")
+        print(cluster.command("verify", *WORKERS, "Sale", "Till").strip())
 
         finalize(drill)
         transfers.stop()
-        drill.verify_orders()
+        drill.orders.verify()
         print(f"each of {transfers.verify()} transfers was applied exactly once")
         restore_held(cluster, backup)
         cluster.troupe = drill.old

@@ -80,7 +80,7 @@ def drill(options: argparse.Namespace, testbed: Testbed) -> None:
     rotate(keys[0])
     until("the rules", lambda: all("access rules reloaded" in node.log.read_text() for node in cluster.nodes))
     variables = {"VENDOR": f"http://{host}", "KEY": {"secret": "vendor"}}
-    manifest = {"edition": 3, "retries": "requests", "variables": variables}
+    manifest = {"variables": variables}
     (testbed.directory / "troupe.project.json").write_text(json.dumps(manifest))
     (testbed.directory / "call.js").write_text(WORKER)
     cluster.command("deploy", testbed.directory / "call.js")

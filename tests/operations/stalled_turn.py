@@ -24,7 +24,9 @@ from transfers import Transfers
 
 SETTINGS = {"limits.turn_instructions": 1_000_000_000}
 SCRIPT = """
-export const Report = act(class {
+import { actor } from "troupe";
+
+export const Report = actor(class {
   total = 0;
   add(n) { return this.total += n; }
   build() { for (let n = 1; ; n++) this.total = Math.sin(n) ** Math.tan(n); }

@@ -41,8 +41,7 @@ def groups(cluster: Cluster) -> list[Group]:
             raise Failure(f"replicas have diverged: {shard}")
         replicas = {names.get(node, str(node)) for node in shard["replicas"]}
         group = Group([], names.get(shard["leader"]), replicas, bool(shard["moving"] or shard.get("damaged")))
-        # Earlier releases have a group for each shard.
-        found.setdefault(shard.get("group", shard["id"]), group).shards.append(shard["id"])
+        found.setdefault(shard["group"], group).shards.append(shard["id"])
     return list(found.values())
 
 

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 
 from testbed import HOST
 
-# The faults of an order's successive requests, chosen by its number. The package gives up after three requests, so the
-# longer lists also need the worker's retry, for which the package generates another key.
+# The faults of an order's successive requests, chosen by its number. In a step with `rerun`, the package gives up after
+# three requests, so the longer lists also need the step's retry, for which the package generates another key.
 FAULTS: list[list[str]] = [[], ["slow"], ["refused"], ["dropped"], ["failed"] * 4, ["dropped"] * 4, []]
 SLOW_SECONDS = 2
 Response = tuple[int, object]

@@ -74,7 +74,7 @@ class Application:
         self.project, self.source = testbed.directory / "billing", SCRIPT.read_text()
         self.install("stripe-previous")
         self.stripe = StripeMock()
-        manifest = {"edition": 3, "retries": "requests", "variables": {"MOCK_PORT": str(self.stripe.server_port)}}
+        manifest = {"variables": {"MOCK_PORT": str(self.stripe.server_port)}}
         (self.project / "troupe.project.json").write_text(json.dumps(manifest))
         self.cluster = Cluster(testbed, troupe, {"http_allow": [f"{HOST}:{self.stripe.server_port}"]}, {})
         self.client = RoamingClient(self.cluster)

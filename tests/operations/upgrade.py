@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Upgrades three nodes from 5399c47e, one at a time and without a hold, under a load of transfers between shards.
+"""Upgrades three nodes from the last release, one at a time and without a hold, under a load of transfers and orders.
 
 After each node's upgrade, another node is killed, so that each release follows the other's leaders and reads their log.
-Every transfer must be applied exactly once, also in a backup of the old cluster that is restored as one group. Exit
-code: 0 if the test passed, 1 if it failed, 3 if a tool or the release is not available.
+Some orders are async `act` workers, which the new release can run but not compile. Every transfer and payment must
+happen exactly once, and a backup of the old cluster must be restored as one group. Exit code: 0 if the test passed, 1
+if it failed, 3 if a tool or the release is not available.
 """
 
 from __future__ import annotations
@@ -15,24 +16,31 @@ from pathlib import Path
 from steps import await_redundancy, back_up, check_logs, crash, restore, settle
 from testbed import ROOT, Cluster, Failure, Testbed, Unavailable, main, until
 from transfers import Transfers
+from upgrade_orders import WORKERS, Bank, Orders
 
+RELEASE = "cb662db7"
 SHARDS = 8
+GROUPS = 4
 RATE = 40
 
 
-def released_binary(commit: str, *options: str) -> Path:
-    result = subprocess.run([ROOT / "tests/released/binary.sh", *options, commit], stdout=subprocess.PIPE, text=True)
+def released_binary() -> Path:
+    result = subprocess.run([ROOT / "tests/released/binary.sh", RELEASE], stdout=subprocess.PIPE, text=True)
     if result.returncode != 0:
-        raise (Unavailable if result.returncode == 3 else Failure)(f"the release {commit} could not be built")
+        raise (Unavailable if result.returncode == 3 else Failure)(f"the release {RELEASE} could not be built")
     return Path(result.stdout.splitlines()[-1])
 
 
 def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
-    cluster = Cluster(testbed, options.old or released_binary("5399c47e", "--debug"), {"shards": SHARDS}, {})
-    transfers, semantics = Transfers(cluster, RATE), cluster.status()["semantics"]
+    bank = Bank()
+    settings = {"shards": SHARDS, "groups": GROUPS, "http_allow": [bank.address]}
+    cluster = Cluster(testbed, options.old or released_binary(), settings, {})
+    transfers, orders = Transfers(cluster, RATE), Orders(cluster, bank)
+    semantics = cluster.status()["semantics"]
     transfers.start()
     with transfers.phase(f"the old release, semantics version {semantics}"):
-        settle(cluster, SHARDS)
+        settle(cluster, GROUPS)
+        orders.trade()
         transfers.proceed()
         backup = back_up(cluster)
     cluster.troupe = options.troupe.resolve()
@@ -41,22 +49,26 @@ def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
             raise Failure(f"semantics version {active} became active before {node.name} was upgraded")
         with transfers.phase(f"{node.name} upgraded"):
             node.stop()
+            orders.trade()
             transfers.proceed()
             node.command = [cluster.troupe]
             node.start()
             await_redundancy(cluster, node)
-            settle(cluster, SHARDS)
+            settle(cluster, GROUPS)
         other = cluster.nodes[position - 1]
         with transfers.phase(f"{other.name} killed"):
             crash(cluster, transfers, other)
-            settle(cluster, SHARDS)
+            settle(cluster, GROUPS)
     newest = max(node["semantics"][1] for node in cluster.status()["nodes"])
     with transfers.phase(f"semantics version {newest}, a node killed"):
         until(f"semantics version {newest}", lambda: cluster.status()["semantics"] == newest)
+        orders.trade()
         transfers.proceed()
         crash(cluster, transfers, cluster.nodes[0])
-        settle(cluster, SHARDS)
+        settle(cluster, GROUPS)
     transfers.stop()
+    orders.verify()
+    print(cluster.command("verify", *WORKERS).strip())
     print(f"each of {transfers.verify()} transfers was applied exactly once")
     restore(cluster, transfers, backup, 1)
     check_logs(cluster)

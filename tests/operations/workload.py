@@ -16,7 +16,7 @@ from typing import Any, Callable
 
 from testbed import HOST, NETWORK_ERRORS, Cluster, Failure, until
 
-SCRIPTS = [Path(__file__).with_name(name) for name in ("tree-workers.js", "async-workers.js")]
+SCRIPTS = [Path(__file__).with_name(name) for name in ("tree-workers.js", "workflows.js")]
 # Large enough to fill the raft log and the history budget early in a run.
 DOCUMENT = "x" * (32 << 10)
 # Messages of 128 KiB or more are stored in files beside the log.

@@ -40,7 +40,7 @@ def script(name: str) -> str:
 DRILLS = {
     "demo": Drill("The demo as a release build", "{troupe} demo"),
     "resize": Drill("Growing to nine nodes and shrinking, with splits and kills", script("resize")),
-    "upgrade": Drill("A rolling upgrade from 5399c47e, without a hold", script("upgrade")),
+    "upgrade": Drill("A rolling upgrade from the last release, without a hold", script("upgrade")),
     "rollback": Drill("A held upgrade, and a return to the last release", script("rollback")),
     "payments": Drill("Payments through leader kills, a bug and a restore", script("payments")),
     "subscriptions": Drill("Twenty deploys of a subscription application", script("subscriptions")),

@@ -83,7 +83,7 @@ class Application:
         return ["shop.js", self.account_file] if self.has("split-entry") else ["shop.js"]
 
     def files(self) -> dict[str, str]:
-        manifest = {"name": "shop", "edition": 3, "retries": "requests", "renames": "explicit", "entries": self.entries}
+        manifest = {"name": "shop", "entries": self.entries}
         files = {
             MANIFEST: json.dumps(manifest),
             "books.js": self.books_source(),

@@ -1,6 +1,6 @@
-// The workers of rollback.py. They use the features whose stored form is most likely to differ between releases.
+// Async `act` workers, which only the old release can compile. The new one must continue their stored program.
+// They use the features whose stored form is most likely to differ between releases.
 
-const REVISION = 0;
 const retry = { attempts: 50, backoff: 100, most: 1000 };
 
 async function post(url, order) {
@@ -26,7 +26,7 @@ export const Charge = act(async (self, { config }) => {
 
 // Every fifth order is refunded.
 export const Order = act(async (self, { config, outbox }) => {
-  const visible = state({ outcome: "open", revision: REVISION });
+  const visible = state({ outcome: "open" });
   try {
     await saga(async undo => {
       await spawn(Charge, config, { result: true });
