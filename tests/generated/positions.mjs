@@ -8,6 +8,7 @@
  * @property {boolean} [isTopLevel] The body runs at deploy time, where it must not throw.
  * @property {boolean} [canAwait]
  * @property {boolean} [assignsConstants] In a script, such an assignment is the compile error E0105.
+ * @property {"completed" | "cancelled"} status The status with which its worker ends.
  * @property {string} directory The location of its files, relative to the entry file.
  * @property {string} specifier The same for an import.
  * @property {(body: string) => string} file
@@ -16,12 +17,19 @@
 
 export const PROBE_FUNCTIONS = "{ log, note, fuel, turn, later, pause }";
 
-// These workers have edition 1, because edition 2 suspends a run if an engine error is still uncaught at a wait.
-// Importing a package spares the compiler its attempt at a restricted program, a fifth of its time.
-const asyncWorker = run => `
+// A run is suspended if its turn ends with an engine error that no `catch` has received, as after a `finally` that
+// waits or throws. Only a cancelled run continues as Node.js does, so the workflow cancels itself first.
+const workflowWorker = run => `
+  import { cancel, emit, instanceKey, sleep, workflow } from "troupe";
   import { ${run} } from "generated/driver.mjs";
-  export const Batch = act(async (self, { outbox }) => {
-    for (const program of programs) send(outbox, await ${run}(program, () => sleep(1)));
+  export const Batch = workflow(async () => {
+    try {
+      cancel(Batch, instanceKey());
+      await sleep("1d");
+    } catch {
+      await sleep(1);
+      for (const program of programs) emit(await ${run}(program, () => sleep(1)));
+    }
   });`;
 
 // The compiler silently falls back to a standard program. Only a restricted one fills the holes of arrays (L10.2).
@@ -42,7 +50,8 @@ export const POSITIONS = [
     canAwait: true,
     ...local,
     file: body => `export default async function (${PROBE_FUNCTIONS}) {\n${body}}`,
-    worker: asyncWorker("runFunction"),
+    worker: workflowWorker("runFunction"),
+    status: "cancelled",
   },
   {
     name: "module",
@@ -54,7 +63,8 @@ export const POSITIONS = [
     file: body => `import { createProbe } from "./probe.mjs";
       const probe = createProbe(), ${PROBE_FUNCTIONS} = probe;
       export default probe;\n${body}`,
-    worker: asyncWorker("runClosures"),
+    worker: workflowWorker("runClosures"),
+    status: "cancelled",
   },
   {
     name: "package",
@@ -67,7 +77,8 @@ export const POSITIONS = [
     file: body => `"use strict";
       module.exports = require("./probe.mjs").createProbe();
       const ${PROBE_FUNCTIONS} = module.exports;\n${body}`,
-    worker: asyncWorker("runClosures"),
+    worker: workflowWorker("runClosures"),
+    status: "cancelled",
   },
   {
     name: "restricted",
@@ -75,5 +86,6 @@ export const POSITIONS = [
     ...local,
     file: body => `export default function (${PROBE_FUNCTIONS}) {\n${body}}`,
     worker: TREE_WORKER,
+    status: "completed",
   },
 ];

@@ -53,7 +53,7 @@ export class Troupe {
   #runFiles(indexes, position, outcomes) {
     if (indexes.length === 0) return;
     const { logs, status, stderr, exit } = this.#spawn(indexes, position);
-    if (status?.status === "completed" && exit === 0 && logs.length === indexes.length) {
+    if (status?.status === position.status && exit === 0 && logs.length === indexes.length) {
       indexes.forEach((index, order) => outcomes.set(index, { log: logs[order] }));
       return;
     }

@@ -31,8 +31,9 @@ const tsc = realpathSync(fileURLToPath(new URL("../.cache/bin/tsc", import.meta.
 const ts = createRequire(tsc)("../lib/typescript.js");
 const { PATH, TROUPE_RUNTIME_DIR } = process.env;
 const env = { PATH, NO_COLOR: "1", ...(TROUPE_RUNTIME_DIR && { TROUPE_RUNTIME_DIR }) };
-const ENTRY = `import { work } from "./main.js";
-  export const Sample = act(async () => JSON.stringify(await work(() => sleep(1))));`;
+const ENTRY = `import { sleep, workflow } from "troupe";
+  import { work } from "./main.js";
+  export const Sample = workflow(async () => JSON.stringify(await work(() => sleep(1))));`;
 const REFERENCE = `const { work } = await import("./out/main.js");
   console.log(JSON.stringify(await work(() => new Promise(resolve => setTimeout(resolve, 1)))));`;
 
@@ -54,11 +55,10 @@ function reference(directory) {
   return lastLine(outcome);
 }
 
-function check(directory, { files, options, edition = 2, command = "run", args = [], expected, diagnostics, fails }) {
+function check(directory, { files, options, command = "run", args = [], expected, diagnostics, fails }) {
   const defaults = {
     "package.json": '{ "type": "module" }',
     "tsconfig.json": JSON.stringify({ compilerOptions: { target: "ES2022", strict: true, ...options } }),
-    "troupe.project.json": JSON.stringify({ edition }),
     "entry.ts": ENTRY,
   };
   for (const [path, text] of Object.entries({ ...defaults, ...files })) {

@@ -4,8 +4,8 @@
 //   tests/platform/run.mjs BINARY [WORD…]     the words select samples by their paths
 //
 // A sample is a file AREA/NAME.js that exports `work(pause)`. `pause()` ends the worker's turn and reloads its heap.
-// A sample whose result Node.js 20 cannot provide also exports `expected`, and one that needs another edition than 2
-// exports `edition`.
+// A sample whose result Node.js 20 cannot provide also exports `expected`, and one that reads `process.env` exports
+// the `variables` of its manifest.
 
 import { deepStrictEqual } from "node:assert";
 import { execFile } from "node:child_process";
@@ -39,14 +39,15 @@ async function output(program, ...args) {
 
 async function compare(path) {
   const reference = `
-    const { work, expected, edition = 2 } = await import("./${path}");
+    const { work, expected, variables } = await import("./${path}");
     const result = expected ?? await work(() => new Promise(resolve => setTimeout(resolve, 1)));
-    process.stdout.write("\\n" + JSON.stringify({ result, edition }), () => process.exit(0));`;
-  const { result, edition } = await output(process.execPath, "--input-type=module", "-e", reference);
-  const worker = `"use edition ${edition}";
+    process.stdout.write("\\n" + JSON.stringify({ result, variables }), () => process.exit(0));`;
+  const { result, variables } = await output(process.execPath, "--input-type=module", "-e", reference);
+  const worker = `import { sleep, workflow } from "troupe";
     import { work } from "./${path}";
-    export const Sample = act(async () => JSON.stringify(await work(() => sleep(1))), { budget: 50 });`;
+    export const Sample = workflow(async () => JSON.stringify(await work(() => sleep(1))), { budget: 50 });`;
   writeFileSync(join(directory, "entry.js"), worker);
+  writeFileSync(join(directory, "troupe.project.json"), JSON.stringify({ variables }));
   const outcome = await output(resolve(binary), "run", "entry.js", "--reload");
   if (outcome.status !== "completed") throw new Error(JSON.stringify(outcome));
   deepStrictEqual(JSON.parse(outcome.result), result);

@@ -72,9 +72,9 @@ writeFileSync(join(packaged, "package.json"), '{ "name": "suite", "main": "index
 writeFileSync(join(packaged, "harness.cjs"), `module.exports = function () {\n${read("resources/testharness.js")}\n};`);
 writeFileSync(
   join(directory, "entry.js"),
-  `"use edition 2";
+  `import { workflow } from "troupe";
   import { runAll } from "suite";
-  export const Suite = act(async () => JSON.stringify(await runAll()), { budget: 100 });`,
+  export const Suite = workflow(async () => JSON.stringify(await runAll()), { budget: 100 });`,
 );
 
 /** Returns a result for each file. If the worker fails as a whole, each half of the files runs again. */

@@ -60,9 +60,9 @@ export function runInNode(suite, directory, paths) {
 }
 
 /** The titles are left out to keep the result within the size of a message. */
-const WORKER = `"use edition 2";
+const WORKER = `import { sleep, workflow } from "troupe";
   import { runAll } from "suite";
-  export const Suite = act(async () => {
+  export const Suite = workflow(async () => {
     const results = await runAll(() => sleep(1));
     return JSON.stringify(results.map(({ id, error, observed }) => ({ id, error, observed })));
   }, { budget: 100 });`;

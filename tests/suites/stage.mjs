@@ -60,7 +60,7 @@ export function stage(suite, directory) {
     const main = join(modules, name, "index.js");
     write(main, adapt(readFileSync(main, "utf8")));
   }
-  write(join(directory, "troupe.project.json"), JSON.stringify({ edition: 2, locales: suite.locales ?? [] }));
+  write(join(directory, "troupe.project.json"), JSON.stringify({ locales: suite.locales ?? [] }));
   const fixtures = paths.filter(path => suite.fixtures?.test(path));
   const contents = fixtures.map(path => [basename(path), readFileSync(join(root, path), "utf8")]);
   write(join(modules, "suite-adapter/fixtures.json"), JSON.stringify(Object.fromEntries(contents)));

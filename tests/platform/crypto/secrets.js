@@ -1,13 +1,17 @@
 import { Buffer } from "node:buffer";
 import nodeCrypto from "node:crypto";
 
-const text = "sk_troupe_secret_3_7_API_KEY";
+export const variables = { API_KEY: { secret: "API_KEY" } };
+
+// The compiler would reject these uses of the variable if it could see them. Node.js has no such variable.
+const text = Object.entries(process.env).find(([name]) => name === "API_KEY")?.[1] ?? "";
 const placeholder = Buffer.from(text);
 const { subtle } = crypto;
 const hmac = { name: "HMAC", hash: "SHA-256" };
 
 const refused = {
   digest: () => subtle.digest("SHA-256", placeholder),
+  contained: () => subtle.digest("SHA-256", Buffer.from(`Bearer ${text}`)),
   prefixed: () => subtle.importKey("raw", Buffer.from(`v1:${text}`), hmac, false, ["sign"]),
   decoded: () => subtle.importKey("raw", Buffer.from(text, "base64"), hmac, false, ["sign"]),
   exported: async () => subtle.exportKey("raw", await subtle.importKey("raw", placeholder, hmac, true, ["sign"])),
@@ -24,7 +28,7 @@ export const expected = {
   ...Object.fromEntries(Object.keys(refused).map(name => [name, "E-secret-value"])),
   handle: ["secret", false],
   cloned: "a CryptoKey cannot be cloned",
-  allowed: [32, 32],
+  signed: 32,
   unsupported: ["E-unsupported", "E-unsupported"],
 };
 
@@ -35,12 +39,12 @@ export async function work() {
   for (const [name, run] of Object.entries(refused)) result[name] = await codeOf(run);
   const handle = await subtle.importKey("raw", placeholder, hmac, true, ["sign"]);
   const aws = await subtle.importKey("raw", Buffer.from(`AWS4${text}`), hmac, false, ["sign"]);
-  const allowed = [await subtle.sign("HMAC", aws, placeholder), await subtle.digest("SHA-256", Buffer.from(`Bearer ${text}`))];
+  const signature = await subtle.sign("HMAC", aws, Buffer.from("request"));
   return {
     ...result,
     handle: [handle.type, handle.extractable],
     cloned: await Promise.resolve({ handle }).then(structuredClone).catch(error => error.message),
-    allowed: allowed.map(bytes => bytes.byteLength),
+    signed: signature.byteLength,
     unsupported: [await codeOf(() => nodeCrypto.createHash("sha3-256")), await codeOf(() => nodeCrypto.generatePrimeSync(8))],
   };
 }

@@ -39,10 +39,14 @@ const files = {
   "node_modules/@acme/files/index.js": `
     const { existsSync, promises } = require("fs");
     exports.read = async path => existsSync(path) || await promises.readFile(path);`,
-  "entry.js": `"use edition 2";
+  "entry.js": `import { step, workflow } from "troupe";
     import { read } from "@acme/files";
     import { work } from "./client.js";
-    export const Sample = act(async () => [await work(${port}), await read("a").catch(error => error.message)]);`,
+    export const Sample = workflow(async () => [
+      // With rerun, the client sees each failure, which Troupe would otherwise hide by resending the request.
+      await step("requests", () => work(${port}), { rerun: true }),
+      await read("a").catch(error => error.message),
+    ]);`,
 };
 for (const [path, text] of Object.entries(files)) writeFileSync(join(directory, path), text);
 

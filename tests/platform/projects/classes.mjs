@@ -105,18 +105,19 @@ const LEGACY_FILES = {
   "shape.ts": "export interface Shape {}",
 };
 
-/** Returns a project with a class worker, whose decorators `twice` and `tagged` have the given definitions. */
+/** Returns a project with an actor, whose decorators `twice` and `tagged` have the given definitions. */
 const worker = (options, definitions) => ({
   options,
   files: {
-    "entry.ts": `${definitions}
+    "entry.ts": `import { actor, remote, sleep, workflow } from "troupe";
+      ${definitions}
       @tagged class Counter {
         count = 0;
         @twice async add(amount: number) { await sleep(1); return this.count += amount; }
         tag() { return (Counter as any).tagName; }
       }
-      export const Counters = act(Counter);
-      export const Sample = act(async () => {
+      export const Counters = actor(Counter);
+      export const Sample = workflow(async () => {
         const counter = remote(Counters, "a");
         return JSON.stringify([await counter.add(1), await counter.add(2), await counter.tag()]);
       });`,
@@ -133,12 +134,6 @@ export const classes = {
   "fields are defined from ES2022": { files: FIELDS },
   "fields are assigned before ES2022": { files: FIELDS, options: { target: "ES2020" } },
   "useDefineForClassFields overrides the target": { files: FIELDS, options: { useDefineForClassFields: false } },
-  "edition 1 always defines fields": {
-    edition: 1,
-    options: { target: "ES2020" },
-    files: { "main.ts": "class A { a?: number }; export const work = () => Object.keys(new A());" },
-    expected: ["a"],
-  },
   "standard decorators": { files: { "main.ts": STANDARD } },
   "accessor fields are rejected": {
     files: { "main.ts": "class A { accessor a = 1 }; export const work = () => new A().a;" },

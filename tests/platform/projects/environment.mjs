@@ -1,27 +1,25 @@
 // Projects that test `process.env` and its diagnostics.
 
 const reading = expression => ({ "main.ts": `export const work = () => ${expression};` });
-const declaring = TOKEN => ({
-  "troupe.project.json": JSON.stringify({ edition: 3, variables: { TOKEN } }),
-  "entry.ts": `import { workflow } from "troupe"; import { work } from "./main.js";
-    export const Sample = workflow(async () => JSON.stringify(work()));`,
-});
+const declaring = TOKEN => ({ "troupe.project.json": JSON.stringify({ variables: { TOKEN } }) });
 const SECRET = { secret: "token" };
 
 export const environment = {
   "variables from the project, a file and flags": {
     files: {
-      "troupe.project.json": '{ "edition": 2, "variables": { "A": "project", "B": "project", "C": "project" } }',
-      "test.env": `# A comment\nB=file\nC=file\n\nexport D="two words" # another\nE='#1'\nF="a\\nb"\r\nEMPTY=\n`,
+      "troupe.project.json": JSON.stringify({
+        variables: Object.fromEntries(["A", "B", "C", "D", "E", "F", "EMPTY"].map(name => [name, "project"])),
+      }),
+      "test.env": `# A comment\nB=file\nC=file\n\nexport D="two words" # another\nE='#1'\nF="a\\nb"\r\nEMPTY=\nUNDECLARED=file\n`,
       "node_modules/sdk/package.json": '{ "name": "sdk" }',
       "node_modules/sdk/index.js": "exports.read = name => globalThis.process?.env?.[name];",
       "main.ts": `
         import { read } from "sdk";
         const { A, B, C, D, E, F, EMPTY } = process.env;
-        export const work = () => [A, B, C, D, E, F, EMPTY, read("C"), process.env.PATH ?? "none"];`,
+        export const work = () => [A, B, C, D, E, F, EMPTY, read("C"), process.env.PATH ?? "none", read("UNDECLARED") ?? "none"];`,
     },
     args: ["--env-file", "test.env", "--env", "C=flag=1"],
-    expected: ["project", "file", "flag=1", "two words", "#1", "a\nb", "", "flag=1", "none"],
+    expected: ["project", "file", "flag=1", "two words", "#1", "a\nb", "", "flag=1", "none", "none"],
   },
   "a needed variable is missing": {
     files: reading("`${process.env.HOST}/orders`"),
@@ -53,14 +51,6 @@ export const environment = {
     command: "check",
     fails: true,
     diagnostics: [/error\[E0130\].*`TOKEN`.*compared/, /matchesSecret/],
-  },
-  "a secret is compared in edition 2": {
-    files: {
-      "troupe.project.json": JSON.stringify({ edition: 2, variables: { TOKEN: SECRET } }),
-      ...reading("Math.random().toString() === process.env.TOKEN"),
-    },
-    command: "check",
-    diagnostics: [/\[W0052\].*`TOKEN`.*compared/],
   },
   "a secret is parsed after it has passed through a variable": {
     files: {

@@ -81,5 +81,4 @@ const USING = {
 export const syntax = {
   "namespaces and merged declarations": { files: NAMESPACES },
   "using declarations": { files: USING },
-  "using declarations in edition 1": { files: USING, edition: 1 },
 };

@@ -71,7 +71,7 @@ const variables = {
 const values = Object.entries({ ...readable, ADMIN_TOKEN: adminToken, AWS_SECRET_ACCESS_KEY: awsKey });
 const files = {
   "entry.js": readFileSync(new URL("project/workers.js", import.meta.url)),
-  "troupe.project.json": JSON.stringify({ edition: 3, variables }),
+  "troupe.project.json": JSON.stringify({ variables }),
   ".env": values.map(([name, value]) => `${name}='${value}'\n`).join(""),
 };
 try {

@@ -1,13 +1,13 @@
 // The messages that `fetch` exchanges with `Http`. Run with `troupe test`.
 
-import { Racer, Reader, Sender } from "./client.js";
+import { Impatient, Racer, Reader, Sender } from "./client.js";
 
 const HEAD = { status: 200, url: "https://example.com/events", headers: {}, stream: 7 };
 const batch = (offset, ...chunks) => working("1s", { type: "chunks", attempt: 1, offset, chunks });
 
-/** A mock reports progress only once, so each further answer is that of a retry. */
-async function read(answers, config = {}) {
-  const reader = new Reader({ config: { ...config, options: { retry: { attempts: answers.length, backoff: 1 } } } });
+/** A mock reports progress only once, so each further answer is that of the resent request. */
+async function read(answers, input = {}) {
+  const reader = new Reader({ input });
   await reader.answer(Http, () => answers.shift());
   await reader.advance(20_000);
   const texts = reader.emittedMessages.filter(message => typeof message !== "object");
@@ -18,7 +18,7 @@ const INTERRUPTED = ["TypeError", "terminated", "E-http-connection", true, expec
 
 test("a request leaves out reserved headers and foreign options", async () => {
   const headers = { Host: "a", traceparent: "b", Authorization: { secret: "key", prefix: "Bearer " } };
-  const sender = new Sender({ config: { body: "hi", options: { headers, retry: { limit: 2 }, timeout: false } } });
+  const sender = new Sender({ input: { body: "hi", options: { headers, retry: { limit: 2 }, timeout: false } } });
   await sender.answer(Http, request => ({ body: request }));
   expect(sender.result).toEqual({
     url: "https://example.com/",
@@ -26,22 +26,24 @@ test("a request leaves out reserved headers and foreign options", async () => {
     headers: { authorization: headers.Authorization, "content-type": "text/plain;charset=UTF-8" },
     body: "hi",
     raw: true,
+    standard: true,
     idleTimeout: 600_000,
     stream: true,
   });
 });
 
-test("a stream is sent as one message, with the options of Troupe", async () => {
-  const sender = new Sender({ config: { parts: ["a", "b"], options: { timeout: "5s", otherwise: "late" } } });
+test("a stream is sent as one message, with the timeout of Troupe", async () => {
+  const sender = new Sender({ input: { parts: ["a", "b"], options: { timeout: "5s" } } });
   await sender.advance(5000);
   expect(sender.emittedMessages[0].base64).toBe("YWI=");
   expect(sender.emittedMessages[0].idleTimeout).toBeUndefined();
-  expect(sender.result).toBe("late");
+  expect(sender.result).toBe("E0317");
 });
 
 test("a failure has its details in the cause", async () => {
-  const { result } = await read([{ type: "error", code: "E-http-connection", message: "refused", passing: true }]);
-  expect(result).toEqual(["TypeError", "fetch failed", "E-http-connection", true, "refused"]);
+  const reader = new Impatient();
+  await reader.answer(Http, () => ({ type: "error", code: "E-http-connection", message: "refused", passing: true }));
+  expect(reader.result).toEqual(["TypeError", "fetch failed", "E-http-connection", true, "refused"]);
 });
 
 test("parts arrive in order, and the reply ends them", async () => {
@@ -73,16 +75,17 @@ test("cancelling the body or aborting the signal ends the call", async () => {
 
 test("every 256 KiB that the script takes is acknowledged", async () => {
   const part = "x".repeat(100 << 10);
-  const reader = new Reader({ config: { whole: true } });
+  const reader = new Reader({ input: { whole: true } });
   await reader.answer(Http, request => (request.url ? batch(0, HEAD, ...Array(7).fill(part)) : undefined));
   await reader.advance(1);
   const acknowledgements = reader.emittedMessages.filter(message => message.read);
   expect(acknowledgements).toEqual([300, 600].map(kibibytes => ({ stream: 7, read: kibibytes << 10 })));
 });
 
-test("a request that has lost a race passes its idempotency key on", async () => {
+test("the repetition of a request that has lost a race waits for the first, and is not sent", async () => {
   const racer = new Racer();
   await racer.advance(1000);
-  const keys = racer.emitted.filter(message => message.kind === "call").map(message => message.key);
-  expect(keys).toEqual([expect.any(String), keys[0]]);
+  expect([racer.status, racer.openCalls.length]).toEqual(["waiting", 1]);
+  await racer.reply(Http, { status: 200, body: "paid" });
+  expect([racer.status, racer.emitted.length]).toEqual(["completed", 1]);
 });

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Compares `fetch` in edition 3 with that of Node.js: what a server receives, and what a script makes of a response.
+// Compares `fetch` in a workflow with that of Node.js: what a server receives, and what a script makes of a response.
 //
 //   tests/platform/web/wire/run.mjs BINARY
 
@@ -49,11 +49,12 @@ const servers = [createServer(answer), createServer(answer), secureServer(direct
 await Promise.all(servers.map(server => once(server.listen(0, "127.0.0.1"), "listening")));
 const hosts = servers.map(server => `127.0.0.1:${server.address().port}`);
 const cases = Object.entries(probes(`http://${hosts[1]}`));
+// With `rerun`, the probe sees each failure, which Troupe would otherwise hide by resending the request.
 const files = {
   "client.js": readFileSync(new URL("client.js", import.meta.url)),
   "entry.js": `import { step, workflow } from "troupe";
     import { probe } from "./client.js";
-    export const Probe = workflow(async input => step("probe", () => probe(input)));`,
+    export const Probe = workflow(async input => step("probe", () => probe(input), { rerun: true }));`,
 };
 try {
   await withDevNode({ binary: process.argv[2], files, hosts, variables: { SSL_CERT_FILE: join(directory, "cert") } }, async ({ run }) => {
