@@ -89,11 +89,11 @@ export const Books = act<Deposit>(() => withState(() => ({ sum: 0 }), state =>
 
 console.log(structuredClone({ a: 1 }).a);
 
-// A script's own names hide the API of async workers.
+// A script can use the names of the API of workflows for its own variables.
 const state = { open: true };
 const sleep = (ms: number): Troupe.Command => delay(ms);
 
-// Commands that return a promise in async code stay interchangeable with all other commands.
+// The results of all commands are interchangeable.
 export const Lists: Troupe.Worker<string, string[], { count: number }> = act((self, { config, complete }) => {
   const steps = [call(Rates, { pair: "EURUSD" })];
   steps.push(sleep(5), send(Log, state));

@@ -69,5 +69,8 @@ export const Declared: Troupe.Worker<string, unknown, { ok: boolean }> = act((se
 // @ts-expect-error: an item is a ref, which has no properties when the script is deployed
 act(() => withState(() => [{ n: 1 }], items => forEach(items, item => delay(item.n))));
 
+// @ts-expect-error: the config is a ref, which has no properties when the script is deployed
+act<string, { n: number }>((self, { config }) => delay(config.n));
+
 // @ts-expect-error: a command is not an address
 send(noop(), {});

@@ -1,6 +1,6 @@
 // Tests of workers: messages and configs are those of the worker under test.
 
-import { Counter, Order, type Bank as BankService } from "./async.ts";
+import { Counter, Order, type Bank as BankService } from "./calls.ts";
 import { Bank } from "./commands.ts";
 import { Exposure, Watches } from "./reactive.ts";
 
@@ -42,12 +42,12 @@ test("the test says what sources say", async () => {
 });
 
 test("stubs are answered by objects of methods", async () => {
-  const order = new Order({ config: { id: "o-1", cents: 5 } });
+  const order = new Order({ input: { id: "o-1", cents: 5 } });
   await order.answer("Bank", { charge: (id, cents) => ({ receipt: `${id} ${cents}` }) });
   await order.answer<BankService>("Bank", { charge: (id, cents) => (cents > 5 ? refuse(402) : { receipt: id.trim() }) });
   await order.answer(Counter, { add: amount => amount + 1 });
   await order.answer(Http, request => ({ status: 200, body: request.url }));
-  // @ts-expect-error: the class has no such handler
+  // @ts-expect-error: the actor has no such method
   await order.answer(Counter, { ad: () => 1 });
   // @ts-expect-error: the service has no such method
   await order.answer<BankService>("Bank", { charg: () => null });
@@ -55,8 +55,7 @@ test("stubs are answered by objects of methods", async () => {
   expect(order.result?.reciept).toBe("r-1");
 
   const counter = new Counter({ key: "apples" });
-  await counter.call({ type: "add", args: [3] });
-  await counter.processMessage({ type: "reset" });
+  await counter.remote.add(3);
   // @ts-expect-error: the argument has the wrong type
-  await counter.call({ type: "add", args: ["3"] });
+  await counter.remote.add("3");
 });

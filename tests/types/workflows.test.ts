@@ -37,8 +37,9 @@ test("mistakes", async () => {
   await order.answer(Account, { deposti: () => 1 });
 });
 
-test("the global `step` is that of edition 2", async () => {
-  await step("charge", () => "id", { undo: id => typed<string | undefined>()(id) });
-  // @ts-expect-error Only edition 3 addresses by name.
+test("only the names of command trees are global", async () => {
+  // @ts-expect-error A workflow imports `step`.
+  await step("charge", () => "id");
+  // @ts-expect-error The global `send` builds a command, which takes an address.
   send("Bank", {});
 });

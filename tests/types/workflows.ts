@@ -1,4 +1,4 @@
-// Workflows, actors and steps of edition 3, with the types that they infer and the mistakes that they reject.
+// Workflows, actors and steps, with the types that they infer and the mistakes that they reject.
 
 import {
   FinalError, actor, call, cancel, emit, forEach, instanceKey, race, remote, resultOf, saga, schedule, send, service,
