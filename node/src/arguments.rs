@@ -566,7 +566,7 @@ pub struct GetArguments {
     /// Read from the contacted node's own replica instead of the shard's leader; the result may be slightly stale
     #[arg(long)]
     pub local: bool,
-    /// Also print the run's id, position in history, program, edition, shard and size; implied before edition 3
+    /// Also print the run's id, position in history, program, shard and size; implied except for workflows and actors
     #[arg(long, short)]
     pub verbose: bool,
     /// Print the value of this getter, or of this function in the worker's `query` option

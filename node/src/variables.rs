@@ -84,8 +84,8 @@ pub(crate) struct Variables {
     flags: BTreeSet<String>,
     /// The probable mistakes in the file.
     mistakes: Vec<String>,
-    /// The decisions for the programs compiled so far, each with whether it is a guess.
-    decisions: RefCell<BTreeMap<String, (Kind, bool)>>,
+    /// The decisions for the programs compiled so far.
+    decisions: RefCell<BTreeMap<String, Kind>>,
 }
 
 impl Variables {
@@ -120,21 +120,19 @@ impl Variables {
         self.values
     }
 
-    /// Returns the kind of a variable, and whether that is a guess.
-    fn classify(&self, name: &str, value: &str, declared: &Declarations) -> (Kind, bool) {
+    /// Returns the kind of a variable.
+    fn classify(&self, name: &str, value: &str, declared: &Declarations) -> Kind {
         let default = declared.values.get(name);
         match declared.required.get(name) {
-            _ if includes_secret(value, declared) => (Kind::Unclosed, false),
-            Some(Required::Plain) => (Kind::Plain, false),
-            Some(Required::ReadableSecret) => (Kind::ReadableSecret, false),
-            None if default.is_some_and(|it| placeholder::find(it).is_some()) => {
-                (Kind::Secret, false)
-            }
+            _ if includes_secret(value, declared) => Kind::Unclosed,
+            Some(Required::Plain) => Kind::Plain,
+            Some(Required::ReadableSecret) => Kind::ReadableSecret,
+            None if default.is_some_and(|it| placeholder::find(it).is_some()) => Kind::Secret,
             // A flag is as explicit as a declaration, unless it would upload a credential.
             None if default.is_some() || self.flags.contains(name) && !is_secret(name, value) => {
-                (Kind::Plain, false)
+                Kind::Plain
             }
-            None => (Kind::Ignored, false),
+            None => Kind::Ignored,
         }
     }
 
@@ -146,10 +144,10 @@ impl Variables {
                 .borrow_mut()
                 .entry(name.clone())
                 .or_insert(decision);
-            let value = match decision.0 {
+            let value = match decision {
                 Kind::Plain | Kind::ReadableSecret => value.clone(),
                 Kind::Secret => {
-                    placeholder::new(&secret_name(name, declared), public_prefix(name, value))
+                    placeholder::new(&secret_name(name, declared)?, public_prefix(name, value))
                 }
                 Kind::Ignored | Kind::ForProcesses | Kind::Unclosed => return None,
             };
@@ -162,8 +160,9 @@ impl Variables {
     pub(crate) fn secrets(&self, declared: &Declarations) -> DevelopmentSecrets {
         let mut secrets = DevelopmentSecrets::default();
         for (name, value) in &self.values {
-            if self.classify(name, value, declared).0 == Kind::Secret {
-                let secret = secret_name(name, declared);
+            if self.classify(name, value, declared) == Kind::Secret
+                && let Some(secret) = secret_name(name, declared)
+            {
                 if let Some(prefix) = name.strip_suffix("SECRET_ACCESS_KEY") {
                     let id = format!("{prefix}ACCESS_KEY_ID");
                     let id = self.values.get(&id).or(declared.values.get(&id));
@@ -177,11 +176,11 @@ impl Variables {
 
     /// Records that processes receive the variables that programs ignore, which then deserve no warning.
     pub(crate) fn give_rest_to_processes(&self) {
-        for (kind, _) in self
+        for kind in self
             .decisions
             .borrow_mut()
             .values_mut()
-            .filter(|it| it.0 == Kind::Ignored)
+            .filter(|kind| **kind == Kind::Ignored)
         {
             *kind = Kind::ForProcesses;
         }
@@ -211,23 +210,15 @@ impl Variables {
             ),
         ];
         let lists = labels.into_iter().filter_map(|(kind, label)| {
-            let names = decisions.iter().filter(|(_, it)| it.0 == kind);
+            let names = decisions.iter().filter(|(_, it)| **it == kind);
             let names = Vec::from_iter(names.map(|(name, _)| name.as_str()));
             (!names.is_empty()).then(|| format!("{label}: {}", names.join(", ")))
         });
         let warnings = decisions.iter().filter_map(|(name, decision)| match (*decision, &self.values[name]) {
-            ((Kind::Secret, true), value) if looks_like_setting(value) => Some(format!(
-                "warning: {name} is taken for a secret, so scripts cannot read its value; if it is none, declare \
-                 `\"{name}\": null` under `variables` in troupe.project.json"
-            )),
-            ((Kind::Plain, true), value) if looks_like_credential(name, value) => Some(format!(
-                "warning: {name} is stored with the program, but looks like a credential; if it is one, declare \
-                 `\"{name}\": {{ \"secret\": \"{name}\" }}` under `variables` in troupe.project.json"
-            )),
-            ((Kind::ReadableSecret, _), value) if server::readable_secrets::has_visible_password(value) => Some(format!(
+            (Kind::ReadableSecret, value) if server::readable_secrets::has_visible_password(value) => Some(format!(
                 "warning: the password in {name} is short or an ordinary word, so it is hidden only within the whole value"
             )),
-            ((Kind::Secret, _), value) if value.is_empty() => Some(format!("warning: the secret {name} is empty, so its uses fail")),
+            (Kind::Secret, value) if value.is_empty() => Some(format!("warning: the secret {name} is empty, so its uses fail")),
             _ => None,
         });
         lists.chain(warnings).chain(self.mistakes.clone()).collect()
@@ -243,48 +234,9 @@ impl Variables {
 }
 
 /// Returns the name of the secret for which a variable stands.
-fn secret_name(variable: &str, declared: &Declarations) -> String {
-    match declared
-        .values
-        .get(variable)
-        .and_then(|it| placeholder::find(it))
-    {
-        Some((_, name)) => name.to_owned(),
-        None => variable.replace(|one: char| !one.is_ascii_alphanumeric() && one != '-', "_"),
-    }
-}
-
-fn looks_like_setting(value: &str) -> bool {
-    value.len() < 8
-        || value.parse::<f64>().is_ok()
-        || value.starts_with(['/', '.'])
-        || value.starts_with("http") && !value.contains('@')
-}
-
-fn looks_like_credential(name: &str, value: &str) -> bool {
-    let (name, lower) = (name.to_ascii_uppercase(), value.to_ascii_lowercase());
-    let is_random = |word: &str| {
-        let kinds = [u8::is_ascii_digit, u8::is_ascii_alphabetic];
-        word.len() >= 20 && kinds.iter().all(|kind| word.as_bytes().iter().any(kind))
-    };
-    !value.is_empty()
-        && name
-            .split('_')
-            .any(|part| matches!(part, "PWD" | "PW" | "PRIVATE" | "SALT" | "PEPPER"))
-        || [
-            "password",
-            "private_key",
-            "private key",
-            "secret",
-            "key=",
-            "pwd=",
-            "token=",
-        ]
-        .iter()
-        .any(|it| lower.contains(it))
-        || value
-            .split(|one: char| !one.is_ascii_alphanumeric())
-            .any(is_random)
+fn secret_name(variable: &str, declared: &Declarations) -> Option<String> {
+    let (_, name) = placeholder::find(declared.values.get(variable)?)?;
+    Some(name.to_owned())
 }
 
 fn is_name(name: &str) -> bool {
@@ -364,57 +316,39 @@ mod tests {
     }
 
     #[test]
-    fn no_guessed_secret_reaches_the_program() {
-        let variables = of_file(
+    fn no_secret_reaches_the_program() {
+        let mut variables = of_file(
             "STRIPE_KEY=sk_test_hidden0123456789abcd\nDB_PASSWORD=my-hidden-password-of-some-length\nAPIKEY=hidden\n\
-             DB_URL=postgres://app:hidden@db/shop\nMODEL=small\nAUTH_URL=https://example.com\nMAX_TOKENS=5\napi.key=hidden",
+             DB_URL=postgres://app:hidden@db/shop\nMODEL=small\nAUTH_URL=https://example.com\nMAX_TOKENS=5",
         );
-        let mut declared = Declarations::default();
+        variables.flags = variables.values.keys().cloned().collect();
+        let secrets = [("STRIPE_KEY", "stripe"), ("DB_PASSWORD", "database")];
+        let declared = Declarations {
+            values: secrets
+                .map(|(variable, secret)| (variable.to_owned(), placeholder::new(secret, "")))
+                .into(),
+            ..Declarations::default()
+        };
         let public = variables.public(&declared);
         assert!(!format!("{public:?}").contains("hidden"));
+        let names = [
+            "AUTH_URL",
+            "DB_PASSWORD",
+            "MAX_TOKENS",
+            "MODEL",
+            "STRIPE_KEY",
+        ];
+        assert!(public.keys().eq(names));
         assert!(
             public["STRIPE_KEY"].starts_with("sk_test_troupe")
                 && public["DB_PASSWORD"].starts_with("troupe")
         );
-        declared
-            .values
-            .insert("MODEL".to_owned(), placeholder::new("model", ""));
         let names = Vec::from_iter(variables.secrets(&declared).values.into_keys());
-        assert_eq!(
-            names,
-            [
-                "APIKEY",
-                "DB_PASSWORD",
-                "DB_URL",
-                "STRIPE_KEY",
-                "api_key",
-                "model"
-            ]
-        );
+        assert_eq!(names, ["database", "stripe"]);
     }
 
     #[test]
-    fn doubtful_guesses_get_a_warning() {
-        let variables =
-            of_file("AUTH_ENABLED=true\nDB_PWD=hunter2\nMODEL=small\nAPI_KEY=0123456789abcdef");
-        variables.public(&Declarations::default());
-        let notes = variables.notes();
-        assert_eq!(
-            notes[..2],
-            [
-                "variables, stored with the program: DB_PWD, MODEL",
-                "secrets, not uploaded: API_KEY, AUTH_ENABLED"
-            ]
-        );
-        assert!(
-            notes.len() == 4
-                && notes[2].starts_with("warning: AUTH_ENABLED")
-                && notes[3].starts_with("warning: DB_PWD")
-        );
-    }
-
-    #[test]
-    fn in_edition_3_only_declarations_count() {
+    fn only_declarations_count() {
         let variables =
             of_file("AUTH_ENABLED=true\nTOKEN_TTL=60\nDB_PWD=hidden\nMODEL=hidden\nSIGNING=hidden");
         let declared = Declarations {

@@ -58,9 +58,12 @@ pub struct InstanceView {
     pub program: String,
     /// The shard that stores the instance.
     pub shard: u32,
-    /// The edition of the program; absent for a command tree or a reactive function.
+    /// The worker's programming model; absent if its program cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub edition: Option<u32>,
+    pub model: Option<crate::WorkerModel>,
+    /// Whether a cancellation ends only the running methods of the instance, which keeps its fields.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub survives_cancel: bool,
     /// Whether the worker is a class.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_class: bool,
@@ -139,6 +142,14 @@ pub struct InstanceView {
     /// With `details`: whether all instances of the worker are paused, so that this one cannot be resumed alone.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_worker_paused: bool,
+}
+
+impl InstanceView {
+    /// Returns whether the instance is a workflow or an actor.
+    #[must_use]
+    pub fn has_steps(&self) -> bool {
+        self.model.is_some_and(crate::WorkerModel::has_steps)
+    }
 }
 
 /// An open wait of a run.
@@ -463,7 +474,7 @@ mod tests {
     }
 }
 
-/// An operator's decision about the request because of which a step of edition 3 has suspended its run.
+/// An operator's decision about the request because of which a step has suspended its run.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "action", rename_all = "lowercase", deny_unknown_fields)]
 pub enum ResumeDecision {

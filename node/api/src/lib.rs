@@ -52,11 +52,12 @@ pub use deploys::programs::{
     RollbackResponse, SourceFile, StrandedView, WaitView, WorkerView,
 };
 pub use deploys::releases::{ReleasePage, ReleaseView, RollbackRequest};
-pub use deploys::versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
+pub use deploys::versions::{VersionDetails, VersionPage, VersionView, WorkerKind, WorkerModel};
 pub use filter::{InstanceFilter, InstanceOrder};
 pub use health::{FailingSubscription, Readiness};
 pub use instances::overview::{
-    ActivityMinute, ActivityPage, EndedWait, ProblemGroup, ProblemPage, UnblockRequest, UnblockView,
+    ActivityMinute, ActivityPage, EndedWait, ProblemGroup, ProblemPage, UnblockRequest,
+    UnblockView, UnsafeWorker,
 };
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HandlerErrorView, HistoryEvent, HistoryPage,

@@ -28,6 +28,7 @@ mod redaction;
 pub mod restore;
 pub mod schedules;
 pub mod secrets;
+mod stored;
 pub mod subscriptions;
 pub mod telemetry;
 pub mod terminal;

@@ -14,20 +14,20 @@ stop, and clients that send to NAME get E-unknown-worker. Messages from other wo
 and are delivered if you deploy the worker again in that time.";
 
 pub(super) const SEND: &str = "\
-Without a KEY, the `key` option of an actor selects the instance; a workflow needs its key. In editions 1 and 2, each \
-message to a worker that has no `key` option and is not a daemon starts a new run.
+Without a KEY, the `key` option of an actor selects the instance; a workflow needs its key. Each \
+message to a command tree that has no `key` option and is not a daemon starts a new run.
 
 The command fails if the message becomes a dead letter before it returns. Its wait outlasts the timeouts of a proxy, \
 and 30 seconds without a node. With --existing, it fails with E-ended if there is no run; if the `key` option has \
 already routed the message to another shard, the message also becomes a dead letter.
 
-An async function of `act` keeps a message that it is not waiting for, and a command tree drops it by default. \
-`--wait turn` then prints `kept` or `dropped`. While such a worker waits for no message at all, as in a sleep or a \
+If a command tree is not waiting for a message, `--wait turn` prints what it has done with it, such as `kept`. \
+While it waits for no message at all, as in a sleep or a \
 call, the message is queued, and `--wait turn` waits until the worker looks at it.";
 
 pub(super) const CALL: &str = "\
 Each argument of a method is JSON, or else plain text, so write '\"7\"' for the string 7. The command prints the result \
-of the method, or the value that a worker of `act` passes to `reply` or completes with. It fails with E-no-reply if the \
+of the method, or the value that a command tree passes to `reply` or completes with. It fails with E-no-reply if the \
 message is dropped, or if the run fails or is killed. A timeout does not affect the worker.
 
 Examples:
@@ -45,8 +45,8 @@ pub(super) const CANCEL: &str = "\
 The undos run, and the run then ends with E-cancelled. Messages in its mailbox become dead letters. If the command has \
 waited and any steps were not undone, it reports them and exits with 1.
 
-An actor, or a class of edition 2, does not end: its running methods are cancelled, it keeps its fields and its mailbox, \
-and --within does not apply. After the end of a daemon or a class of edition 1, the next message starts a new run with \
+An actor does not end: its running methods are cancelled, it keeps its fields and its mailbox, \
+and --within does not apply. After the end of a daemon, the next message starts a new run with \
 empty state.";
 
 pub(super) const PAUSE: &str = "\

@@ -45,4 +45,7 @@ pub struct RestartArguments {
     /// List the calls that the new run would repeat, without restarting
     #[arg(long)]
     pub dry_run: bool,
+    /// Restart a run of a stored program with unsafe rules, although the new run repeats its writes with new keys
+    #[arg(long)]
+    pub renew_keys: bool,
 }

@@ -129,29 +129,6 @@ pub fn table(heading: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
     line(&table.trim_fmt());
 }
 
-/// Prints a table of workers. Scripts may parse it, so it has a column for editions only if one is not the first.
-pub fn workers<'w>(
-    heading: &[&str],
-    rows: impl Iterator<Item = (&'w api::WorkerView, Vec<String>)> + Clone,
-) {
-    let has_editions = rows.clone().any(|(worker, _)| worker.edition > Some(1));
-    let heading: Vec<&str> = heading
-        .iter()
-        .copied()
-        .chain(has_editions.then_some("edition"))
-        .collect();
-    let rows = rows.map(|(worker, mut row)| {
-        row.extend(
-            worker
-                .edition
-                .filter(|_| has_editions)
-                .map(|edition| edition.to_string()),
-        );
-        row
-    });
-    table(&heading, rows);
-}
-
 /// Prints an error to standard error, with its causes and hint.
 pub fn error(error: &anyhow::Error) {
     let (red, bold, end) = if colours() {

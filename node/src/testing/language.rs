@@ -48,7 +48,7 @@ pub(super) const COMMANDS: [&str; 41] = [
     "clock",
 ];
 
-/// The names that only edition 3 has. They are not global, so each import is a placeholder of its own.
+/// The names that scripts must import. They are not global, so each import is a placeholder of its own.
 pub(super) const IMPORTED: [&str; 15] = [
     "actor",
     "allMethodsFinished",

@@ -17,6 +17,7 @@ pub mod modules;
 mod portability;
 mod runtime;
 pub mod stage;
+mod stored;
 mod syntax;
 #[cfg(test)]
 mod test_support;
@@ -39,4 +40,5 @@ pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use modules::{FileError, Files, Rejected};
 pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};
+pub use stored::explicit_keys;
 pub use variables::manifest_of;

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::ServiceView;
+use crate::{ServiceView, WorkerModel};
 
 /// The scripts to compile and deploy.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -33,10 +33,6 @@ pub struct DeployRequest {
     /// Whether to undeploy the obsolete workers of the project. Default: false.
     #[serde(default, skip_serializing_if = "is_false")]
     pub prune: bool,
-    /// An edition that the node must support. It selects nothing, but makes a release without editions reject the
-    /// request instead of ignoring the manifest and the directives.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub requires_edition: Option<u32>,
 }
 
 /// The resolution of a package name.
@@ -79,8 +75,8 @@ pub struct MigrateRequest {
     /// Whether to restart instances that cannot be migrated, keeping states with unchanged names. Default: false.
     #[serde(default, skip_serializing_if = "is_false")]
     pub restart: bool,
-    /// Whether to move only what a deploy without `migrate` moves: the actors of edition 3. It serves to preview such a
-    /// deploy with `dry_run`. Default: false.
+    /// Whether to move only what a deploy without `migrate` moves: the actors. It serves to preview such a deploy with
+    /// `dry_run`, which for scripts without workflows and actors previews a migration regardless. Default: false.
     #[serde(default, skip_serializing_if = "is_false")]
     pub follow: bool,
 }
@@ -365,9 +361,12 @@ pub struct WorkerView {
     /// The time of the next scheduled run, in UTC; absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_run: Option<String>,
-    /// The edition; absent for a command tree or a reactive function, which editions do not affect.
+    /// The worker's programming model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub edition: Option<u32>,
+    pub model: Option<WorkerModel>,
+    /// Whether a cancellation ends only the running methods of an instance, which keeps its fields.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub survives_cancel: bool,
     /// Whether the worker is a class.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_class: bool,
@@ -385,8 +384,8 @@ impl WorkerView {
     pub fn kind(&self) -> &'static str {
         match (self.reactive, self.daemon, self.keyed) {
             (true, ..) => "reactive function",
-            (_, true, _) if self.edition >= Some(3) => "actor",
-            _ if self.edition >= Some(3) => "workflow",
+            _ if self.model == Some(WorkerModel::Actor) => "actor",
+            _ if self.model == Some(WorkerModel::Workflow) => "workflow",
             (false, true, true) => "daemon, by key",
             (false, true, false) => "daemon",
             (false, false, true) => "by key",

@@ -43,12 +43,12 @@ pub struct VersionDetails {
     pub file: String,
     /// How the worker is written.
     pub kind: WorkerKind,
-    /// The edition; absent for a command tree or a reactive function, which editions do not affect.
+    /// The worker's programming model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub edition: Option<u32>,
+    pub model: Option<WorkerModel>,
     /// The entry file and the project files that it imports. Packages are omitted.
     pub files: Vec<SourceFile>,
-    /// A manifest with the program's edition and variables, to deploy with `files`; absent if they need none.
+    /// A manifest with the program's variables, to deploy with `files`; absent if they need none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manifest: Option<SourceFile>,
     /// The worker's options, as text for display.
@@ -57,6 +57,36 @@ pub struct VersionDetails {
     pub queries: Vec<String>,
     /// The names of the handlers of a class.
     pub handlers: Vec<String>,
+}
+
+/// The programming model of a worker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum WorkerModel {
+    /// A workflow.
+    Workflow,
+    /// An actor.
+    Actor,
+    /// A command tree.
+    Tree,
+    /// A reactive function.
+    Reactive,
+    /// An async function or a class of `act`, which only a stored program can have.
+    StoredAsync,
+}
+
+impl WorkerModel {
+    /// Returns whether the worker is a workflow or an actor, which perform their side effects in recorded steps.
+    #[must_use]
+    pub fn has_steps(self) -> bool {
+        matches!(self, WorkerModel::Workflow | WorkerModel::Actor)
+    }
+
+    /// Returns whether the worker is an async function or a class.
+    #[must_use]
+    pub fn is_async(self) -> bool {
+        self.has_steps() || self == WorkerModel::StoredAsync
+    }
 }
 
 /// How a worker is written.

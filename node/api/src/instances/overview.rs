@@ -14,6 +14,22 @@ pub struct ProblemPage {
     /// Whether instances may be missing, because the cluster is still indexing them after an upgrade.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub indexing: bool,
+    /// The deployed workers that were compiled with unsafe rules, by name. Each is listed until its next deploy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsafe_workers: Vec<UnsafeWorker>,
+}
+
+/// A deployed worker whose stored program has rules under which a retry can repeat a write.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct UnsafeWorker {
+    /// The worker's name.
+    pub worker: String,
+    /// The source file of its program.
+    pub file: String,
+    /// The content hash of its program, in lower-case hexadecimal.
+    pub program: String,
+    /// The risk and its remedy, as text for display.
+    pub message: String,
 }
 
 /// The instances of a worker that have the same status, error code and line.

@@ -219,6 +219,24 @@ impl Deployment {
         Ok(previews)
     }
 
+    /// Fails if `--restart` would repeat the writes of a stored run, before the deploy changes anything.
+    pub(super) async fn check_restarts(
+        &self,
+        moves: &Moves,
+        options: &MigrationOptions,
+    ) -> Result<(), GatewayError> {
+        for Move { follower, .. } in &moves.0 {
+            let (_, olds) = self.older_programs(follower).await?;
+            if olds
+                .iter()
+                .any(|(_, old)| follower.needs_consent(old, options))
+            {
+                self.migrate_worker(follower, options, true).await?;
+            }
+        }
+        Ok(())
+    }
+
     async fn preview_actor(
         &self,
         each: &Move,

@@ -29,6 +29,8 @@ use crate::gateway::queries::PreviewMigration;
 use crate::gateway::queries::migration_check::{BEGINNING, CheckedInstance, MigrationTarget};
 use crate::gateway::queries::migration_preview::{MigrationPreview, PreviewPage};
 use crate::gateway::{Activations, Delivery, GatewayError, MigrationPath};
+use crate::inspection::Inspection;
+use crate::stored::porting;
 use crate::telemetry::{operation, traced};
 use checked::CheckedMigration;
 
@@ -63,7 +65,7 @@ pub struct Migration {
     pub name: String,
     /// Its name in the new program, if it has been renamed.
     pub present_name: Option<String>,
-    /// Whether it is an actor of edition 3.
+    /// Whether it is an actor.
     pub is_actor: bool,
     /// The number of migrated instances.
     pub moved: u64,
@@ -131,6 +133,13 @@ impl Follower {
     pub(super) fn present_name(&self) -> Option<String> {
         let present = self.program.worker(self.name.name())?.present_name();
         (present != self.name.name()).then(|| present.to_owned())
+    }
+
+    /// Returns whether the runs of `old` that cannot migrate may only be restarted if they have written nothing.
+    pub(super) fn needs_consent(&self, old: &Program, options: &MigrationOptions) -> bool {
+        options.restart
+            && !options.accepted.keys
+            && porting::restarts_under_new_rules(old, &self.program, self.name.name())
     }
 
     pub(super) fn is_actor(&self) -> bool {
@@ -341,6 +350,12 @@ impl Deployment {
         let found = self
             .follow_plans(name, new, &paths, options, dry_run)
             .await?;
+        if paths
+            .values()
+            .any(|path| follower.needs_consent(&path.old, options))
+        {
+            self.check_repeated_writes(&found.blocked, new).await?;
+        }
         let count = |counts: &Counts| {
             paths
                 .keys()
@@ -447,6 +462,20 @@ impl Deployment {
         };
         options.progress.shards.fetch_add(1, Ordering::Relaxed);
         found
+    }
+
+    async fn check_repeated_writes(
+        &self,
+        instances: &[Address],
+        new: &Program,
+    ) -> Result<(), GatewayError> {
+        let inspection = Inspection::new(Arc::clone(&self.gateway));
+        for instance in instances {
+            inspection
+                .check_restart_on(instance, new, "add `--accept keys` to `--restart`")
+                .await?;
+        }
+        Ok(())
     }
 
     /// Restarts instances concurrently and returns how many were restarted.

@@ -34,7 +34,6 @@ use futures::future::try_join_all;
 use transport::Namespace;
 use vm::BuildLimits;
 use vm::Program;
-use vm::Semantics;
 
 use crate::administration::Administration;
 use crate::gateway::{Gateway, GatewayError};
@@ -156,20 +155,10 @@ impl Deployment {
         Ok(programs)
     }
 
-    /// Checks that every node can run the editions and the options of the programs.
-    ///
-    /// # Errors
-    /// `E-semantics` during the upgrade from a release without them.
-    pub fn check_editions(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
+    /// Checks that this node accepts the options of the programs.
+    fn check_budgets(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
         let gateway = &self.gateway;
         for Deployed { file, program, .. } in programs {
-            let edition = program.edition();
-            if edition != vm::Edition::First && !gateway.supports(Semantics::runs_editions)
-                || edition.has_workflows() && !gateway.supports(Semantics::runs_workflows)
-            {
-                let subject = format!("`{file}` has edition {}, which", edition.number());
-                return Err(gateway.needs_upgrade(&subject));
-            }
             let budget = program
                 .workers()
                 .filter_map(vm::WorkerDefinition::budget)
@@ -180,13 +169,6 @@ impl Deployment {
                      an operator to raise the setting `budget_max`",
                     gateway.budget_max
                 )));
-            }
-            if (budget.is_some() || program.workers().any(|one| one.timeout_options().is_some()))
-                && !gateway.supports(Semantics::has_timeout_options)
-            {
-                let subject =
-                    format!("`{file}` uses `budget`, `onIdle` or `onChildTimeout`, which");
-                return Err(gateway.needs_upgrade(&subject));
             }
         }
         Ok(())

@@ -6,7 +6,6 @@
 use api::ObsoleteView;
 use cluster::system::WorkerOrigin;
 use transport::Namespace;
-use vm::Semantics;
 use vm::source::Lookup;
 
 use super::{Deployed, Deployment, Scripts};
@@ -100,7 +99,7 @@ impl Deployment {
     /// Returns the workers that a deploy makes obsolete. Changes nothing.
     ///
     /// # Errors
-    /// If the deploy would drop a worker's edition or environment by omission, or if a whole project would leave an
+    /// If the deploy would drop a worker's environment by omission, or if a whole project would leave an
     /// obsolete schedule or subscription running.
     pub async fn review(
         &self,
@@ -108,9 +107,6 @@ impl Deployment {
         scripts: &Scripts,
         programs: &[Deployed],
     ) -> Result<Vec<ObsoleteView>, GatewayError> {
-        if scripts.prunes && !self.gateway.supports(Semantics::tracks_projects) {
-            return Err(self.gateway.needs_upgrade("`--prune`"));
-        }
         for each in programs {
             if (scripts.prunes || scripts.is_whole_project) && each.project_name().is_none() {
                 return Err(GatewayError::BadRequest(format!(

@@ -5,7 +5,7 @@
 use api::ObsoleteView;
 use cluster::SystemState;
 use transport::Namespace;
-use vm::{Semantics, WorkerDefinition};
+use vm::WorkerDefinition;
 
 use super::{Deployed, Deployment, Scripts, is_same_file};
 use crate::gateway::GatewayError;
@@ -97,11 +97,11 @@ fn exported(programs: &[Deployed]) -> Vec<(&Deployed, &WorkerDefinition)> {
 }
 
 impl Deployment {
-    /// Returns the problems and the warnings. A name that belongs to another worker is a problem. A worker that may have
-    /// been renamed without `formerNames` is one if its manifest has `"renames": "explicit"`, and otherwise a warning.
+    /// Returns the problems and the warnings. A name that belongs to another worker is a problem. So is a worker that may
+    /// have been renamed without `formerNames`, except in `troupe dev` and in the return to an earlier program.
     ///
     /// # Errors
-    /// If the cluster does not support `formerNames` yet, or a shard has no leader in time.
+    /// If a shard has no leader in time.
     pub async fn check_renames(
         &self,
         namespace: &Namespace,
@@ -116,13 +116,9 @@ impl Deployment {
             workers: exported(programs),
             obsolete,
         };
-        let can_declare = self.gateway.supports(Semantics::renames_workers);
         let mut problems = Vec::new();
         let mut warnings = Vec::new();
         for &(each, worker) in &names.workers {
-            if worker.later_names().is_some() && !can_declare {
-                return Err(self.gateway.needs_upgrade("the option `formerNames`"));
-            }
             let conflict = self.name_conflict(&names, worker).await?;
             if let Some(conflict) = conflict.or_else(|| names.reuse(each, worker, scripts)) {
                 problems.push(conflict);

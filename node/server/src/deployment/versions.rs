@@ -131,7 +131,7 @@ impl Deployment {
         Ok(counted.by_program.contains_key(&id))
     }
 
-    /// Returns whether deploying a program of edition 3 takes its workers back to an earlier version.
+    /// Returns whether deploying a program with workflows or actors takes its workers back to an earlier version.
     pub(super) async fn is_return(
         &self,
         namespace: &Namespace,

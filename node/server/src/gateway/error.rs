@@ -217,6 +217,7 @@ impl GatewayError {
                 CLOCK_BUSY => (409, "workers or services are still busy"),
                 codes::RUNNING => (409, "the instance is already running"),
                 codes::UNDECIDED => (409, "the deploy needs a decision"),
+                REPEATS_WRITES => (409, "the restart would repeat writes"),
                 codes::CONFLICT => (409, "the workflow has another input"),
                 codes::NOT_STARTED => (409, "the workflow has not been started"),
                 vm::reserved::INVALID_INPUT => (422, "invalid input"),
@@ -278,6 +279,8 @@ impl GatewayError {
 
 /// The code for a run that is unknown, or whose history has been pruned.
 pub(crate) const RUN_GONE: &str = "E-run-gone";
+/// The code for a restart that would repeat the writes of a stored run with new idempotency keys.
+pub(crate) const REPEATS_WRITES: &str = "E-repeats-writes";
 /// The code for a split that the number of shards or groups does not allow.
 pub(crate) const SPLIT_IMPOSSIBLE: &str = "E-split-impossible";
 /// The code for work that keeps a test clock from advancing.

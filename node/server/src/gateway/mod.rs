@@ -55,7 +55,7 @@ pub use bus::serve_bus;
 pub(crate) use callbacks::property_at;
 pub(crate) use deadlocks::watch_deadlocks;
 pub use error::GatewayError;
-pub(crate) use error::{CLOCK_BUSY, RUN_GONE, SPLIT_IMPOSSIBLE};
+pub(crate) use error::{CLOCK_BUSY, REPEATS_WRITES, RUN_GONE, SPLIT_IMPOSSIBLE};
 pub(crate) use lineage::Activations;
 pub use listen::Listener;
 pub(crate) use listen::Wakeup;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use api::{
     ActivityMinute, ActivityPage, DeadLetterCounts, DeadLetterGroup, ProblemGroup, ProblemPage,
+    UnsafeWorker,
 };
 use cluster::command::{Command, DismissRequest};
 use cluster::query::LetterFilter;
@@ -16,6 +17,7 @@ use vm::Semantics;
 
 use super::queries::{CountLetters, CountWaits, Minutes, Problems, ShardQuery};
 use super::{Delivery, Gateway, GatewayError};
+use crate::stored::workers::unsafe_worker;
 
 /// The maximum number of dead letter groups in a response.
 const LETTER_GROUPS_MAX: usize = 100;
@@ -30,9 +32,10 @@ impl Gateway {
         namespace: &Namespace,
         worker: Option<&str>,
     ) -> Result<ProblemPage, GatewayError> {
+        let worker = self.worker_name(namespace, worker)?;
         let query = Problems {
             namespace: namespace.clone(),
-            worker: self.worker_name(namespace, worker)?,
+            worker: worker.clone(),
         };
         let shards = self.query_all(query, Semantics::indexes_instances).await?;
         let indexing = shards.iter().any(|shard| shard.is_indexing);
@@ -51,7 +54,24 @@ impl Gateway {
             problems,
             is_more,
             indexing,
+            unsafe_workers: self.unsafe_workers(namespace, worker.as_deref()).await?,
         })
+    }
+
+    async fn unsafe_workers(
+        &self,
+        namespace: &Namespace,
+        only: Option<&str>,
+    ) -> Result<Vec<UnsafeWorker>, GatewayError> {
+        let mut workers = Vec::new();
+        for (name, id) in self.names(namespace) {
+            if only.is_none_or(|only| only == name) {
+                let address = Address::bare(namespace.clone(), &name)?;
+                let program = self.program(id, &address).await?;
+                workers.extend(unsafe_worker(&program, &name));
+            }
+        }
+        Ok(workers)
     }
 
     /// Returns the counts of waits by worker, or `None` during an upgrade.

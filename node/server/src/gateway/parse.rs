@@ -13,7 +13,7 @@ impl Gateway {
         self.read_json(bytes, vm::Data::from_exact_json)
     }
 
-    /// Parses a message or an input for a worker. In edition 3, every JSON value stands for itself.
+    /// Parses a message or an input for a worker. For a workflow or an actor, every JSON value stands for itself.
     ///
     /// # Errors
     /// As for [`Gateway::read_message`].

@@ -97,7 +97,7 @@ impl Gateway {
     ) -> Result<MigrationPath, GatewayError> {
         let lineage = self.lineage(name, new).await?;
         let way = lineage.way_back(ProgramId(old.hash().0));
-        // Earlier editions reverse a deploy only in `troupe rollback`.
+        // Other workers reverse a deploy only in `troupe rollback`.
         let way = way.filter(|_| accepted.back || new.edition().has_workflows());
         accepted.back |= way.is_some();
         let system = self.system();

@@ -5,6 +5,7 @@ pub(crate) mod group;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::WorkerModel;
 use cluster::codes;
 use cluster::command::{Command, MigrateChecked, ResumeRequest};
 use cluster::message::ProgramId;
@@ -18,6 +19,8 @@ use vm::migration::{AcceptedRisks, Plan};
 
 use super::queries::migration_check::{CheckMigration, MigrationTarget};
 use super::{Consistency, Delivery, Gateway, GatewayError};
+use crate::stored::workers;
+use crate::terminal::shell_word;
 
 /// A migration to the deployed program.
 struct Fix {
@@ -62,12 +65,13 @@ impl Gateway {
         else {
             return self.pause(target, false, delivery).await;
         };
-        let mut migration = None;
-        if let Some(plans) = plans
-            && let Some(fix) = self.fix_for(&view, plans).await?
-        {
-            migration = self.check_fix(target, &fix).await?;
-        }
+        let migration = match plans {
+            Some(plans) => {
+                let checked = self.migration_for(&view, plans).await;
+                self.or_stored_program(&view, checked).await?
+            }
+            None => None,
+        };
         let gateway = self.header(delivery.trace.as_ref(), None)?;
         let stamp = gateway.stamp.clone();
         let request = ResumeRequest {
@@ -138,6 +142,45 @@ impl Gateway {
         self.body(data.map_err(|error| invalid(&error))?)
     }
 
+    async fn migration_for(
+        &self,
+        view: &InstanceView,
+        plans: &ResumePlans,
+    ) -> Result<Option<MigrateChecked>, GatewayError> {
+        match self.fix_for(view, plans).await? {
+            Some(fix) => self.check_fix(&view.address, &fix).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Handles the refused migration of a run with unsafe rules, whose source may no longer compile. An actor that only
+    /// waits for a decision finishes its method on its stored program, and moves afterwards.
+    async fn or_stored_program(
+        &self,
+        view: &InstanceView,
+        checked: Result<Option<MigrateChecked>, GatewayError>,
+    ) -> Result<Option<MigrateChecked>, GatewayError> {
+        let mut refusal = match checked {
+            Err(GatewayError::Refused(refusal)) if refusal.code == codes::NOT_RESUMED => refusal,
+            other => return other,
+        };
+        let own = self.program(view.program, &view.address).await?;
+        if own.has_unsafe_rules(&view.worker) {
+            let model = own.worker(&view.worker).map(|it| workers::model(&own, it));
+            if model == Some(WorkerModel::Actor) && view.error.as_ref().is_some_and(awaits_decision)
+            {
+                return Ok(None);
+            }
+            let address = view.address.to_string();
+            refusal.message += &format!(
+                "; `troupe resume {word} --keep-program` continues it on its stored program, and `troupe cancel {word}` \
+                 runs its undos",
+                word = shell_word(&address)
+            );
+        }
+        Err(GatewayError::Refused(refusal))
+    }
+
     async fn fix_for(
         &self,
         view: &InstanceView,
@@ -157,7 +200,7 @@ impl Gateway {
         }
         // A suspended method cannot finish in the old code. A step that records its requests stops before a changed resend.
         let accepted = AcceptedRisks {
-            keys: old.edition().records_steps(),
+            keys: workers::records_steps(&old),
             ..AcceptedRisks::default()
         };
         let planned = self

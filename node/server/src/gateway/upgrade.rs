@@ -40,6 +40,21 @@ impl Gateway {
         }
     }
 
+    /// Like [`Gateway::await_upgrade`], for a deploy of newly compiled programs.
+    pub(crate) async fn await_deployable(&self) -> Result<(), GatewayError> {
+        let upgraded = self.await_upgrade().await;
+        self.require_compiler_target().and(upgraded)
+    }
+
+    /// Fails below the oldest semantics version under which newly compiled programs can run.
+    pub(crate) fn require_compiler_target(&self) -> Result<(), GatewayError> {
+        if self.supports(Semantics::resends_requests) {
+            Ok(())
+        } else {
+            Err(self.needs_upgrade("a deploy"))
+        }
+    }
+
     /// Returns the error for a request that nodes of an earlier release cannot process.
     pub(crate) fn upgrade_in_progress(&self) -> GatewayError {
         if self.system().is_upgrade_held() {
@@ -56,7 +71,7 @@ impl Gateway {
     pub(crate) fn needs_upgrade(&self, subject: &str) -> GatewayError {
         let system = self.system();
         let remedy = if system.is_upgrade_held() {
-            "the upgrade is held, so upgrade all nodes, run `troupe cluster finalize`, and try again"
+            "the upgrade is held, so upgrade all nodes, run `troupe cluster finalize` to finish the upgrade, and try again"
         } else {
             "finish the upgrade of all nodes and try again"
         };

@@ -187,15 +187,27 @@ pub(super) async fn resume(
     show(&context, &target, Consistency::Linearisable).await
 }
 
+/// `?renew_keys=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub(super) struct RestartParameters {
+    /// Restarts a run of a stored program with unsafe rules, although the new run repeats its writes with new keys.
+    #[serde(default)]
+    renew_keys: bool,
+}
+
 /// `POST /v1/workers/{name}/instances/{key}/restart`
 pub(super) async fn restart(
     State(context): State<Context>,
     path: PathParameters,
+    Parameters(parameters): Parameters<RestartParameters>,
     headers: HeaderMap,
 ) -> Result<Json<InstanceView>, GatewayError> {
     let target = instance_address(&context, &path).await?;
     let delivery = delivery(&headers, WaitName::Commit)?;
     let gateway = context.gateway()?;
+    if !parameters.renew_keys {
+        context.inspection()?.check_restart(&target).await?;
+    }
     let leftovers = gateway.leftovers(&target).await;
     gateway.restart(&target, &delivery).await?;
     let Json(mut view) = show(&context, &target, Consistency::Linearisable).await?;

@@ -15,6 +15,7 @@ use vm::{Program, Unresolved, Worker, WorkerDefinition};
 use super::Inspection;
 use crate::gateway::queries::{LabelsOf, NextTimer};
 use crate::gateway::{Consistency, GatewayError};
+use crate::stored::workers;
 
 pub use open_calls::call_id;
 pub(crate) use open_calls::error_view;
@@ -22,8 +23,10 @@ pub(crate) use open_calls::error_view;
 /// The details of an instance beyond its stored record.
 #[derive(Clone, Debug, Default)]
 pub struct InstanceDetails {
-    /// The edition, if the worker is an async function or a class.
-    pub edition: Option<u32>,
+    /// The worker's programming model.
+    pub model: Option<api::WorkerModel>,
+    /// Whether a cancellation ends only the running methods.
+    pub survives_cancel: bool,
     /// Whether the worker is a class.
     pub is_class: bool,
     /// Whether the run is undoing saga steps.
@@ -80,9 +83,8 @@ impl Inspection {
         // Most instances have no timer. Skip the query for them, since the shard may be remote.
         let has_timer = waiting.is_some_and(|run| run.timers().next().is_some());
         Ok(InstanceDetails {
-            edition: worker
-                .filter(|worker| worker.is_async())
-                .map(|_| program.edition().number()),
+            model: worker.map(|worker| workers::model(&program, worker)),
+            survives_cancel: worker.is_some_and(|it| workers::survives_cancel(&program, it)),
             is_class: worker.is_some_and(|worker| worker.class().is_some()),
             unresolved: run
                 .iter()

@@ -12,6 +12,7 @@ mod output;
 mod past_states;
 mod recordings;
 mod relations;
+mod restarts;
 mod results;
 mod runs;
 mod stories;

@@ -210,7 +210,7 @@ fn after_write(error: HttpError, options: ReadOptions) -> HttpError {
         HttpError::Unreachable(reason) => {
             HttpError::Connection(format!("after a redirect: {reason}"))
         }
-        // Earlier editions document the code of the refusal.
+        // For other callers, the code of the refusal itself is documented.
         error if error.is_refusal() && (options.is_standard || options.is_at_most_once) => {
             HttpError::Redirect(format!(
                 "the server received the request and redirected it, but {error}"

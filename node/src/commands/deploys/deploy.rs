@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use api::{
     DeployRequest, DeployResponse, DeployedWorkerPage, ObsoleteView, OutdatedInstancesView,
-    PackageLink, Problem, ProgramView, SourceFile,
+    PackageLink, ProgramView, SourceFile,
 };
 use server::deployment::{Scripts, is_same_file};
 
@@ -24,18 +24,11 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     scripts.prune = arguments.prune;
     let wanted = arguments.migrate || arguments.dry_run || !arguments.migration.is_empty();
     scripts.migrate = wanted.then(|| arguments.migration.request(arguments.dry_run));
-    let has_actors = scripts.requires_edition >= Some(vm::Edition::Third.number());
     if let Some(migrate) = &mut scripts.migrate {
-        migrate.follow = has_actors && !arguments.migrate && arguments.migration.is_empty();
+        migrate.follow = !arguments.migrate && arguments.migration.is_empty();
     }
-    let client = if wanted || has_actors {
-        Client::for_migration(&arguments.client)
-    } else {
-        Client::new(&arguments.client)
-    };
-    let mut response: DeployResponse = client
-        .post("/programs", &scripts, None)
-        .map_err(explain_old_node)?;
+    let client = Client::for_migration(&arguments.client);
+    let mut response: DeployResponse = client.post("/programs", &scripts, None)?;
     let restart = arguments.migration.restart;
     let code = if arguments.dry_run || arguments.strict {
         migration_report::exit_code(&response.migrated, restart)
@@ -69,16 +62,15 @@ fn print_deployed(
 ) -> anyhow::Result<()> {
     let rows = response.programs.iter().flat_map(|program| {
         program.workers.iter().map(|worker| {
-            let row = vec![
+            vec![
                 worker.shown_name().to_owned(),
                 worker.kind().into(),
                 program.file.clone(),
                 program.hash[..12].to_owned(),
-            ];
-            (worker, row)
+            ]
         })
     });
-    output::workers(&["worker", "kind", "file", "program"], rows);
+    output::table(&["worker", "kind", "file", "program"], rows);
     for release in &response.outcome.releases {
         output::line(&format!(
             "{} is at release {}",
@@ -199,18 +191,6 @@ pub(in crate::commands) fn obsolete(worker: &ObsoleteView, is_dry_run: bool) -> 
     )
 }
 
-/// Explains the error with which a release without editions rejects the fields of a request.
-fn explain_old_node(mut error: anyhow::Error) -> anyhow::Error {
-    if let Some(problem) = error.downcast_mut::<Problem>()
-        && problem.to_string().contains("unknown field")
-    {
-        problem.hint = Some(
-            "the node's release has no editions or projects; upgrade all nodes first".to_owned(),
-        );
-    }
-    error
-}
-
 /// Warns if a deployed worker replaces a same-named worker from another file, or lacks an option that it had before.
 fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<String> {
     let own = |name: &str| deployed.workers.iter().any(|worker| worker.name == name);
@@ -318,7 +298,8 @@ mod tests {
             keyed: false,
             reactive: false,
             next_run: None,
-            edition: None,
+            model: None,
+            survives_cancel: false,
             is_class: false,
         };
         let deployed = ProgramView {

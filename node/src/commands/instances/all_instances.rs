@@ -1,7 +1,7 @@
 //! Implements `--all` for `pause`, `resume`, `cancel` and `kill`: acts on all instances and queued work of a worker.
 
 use anyhow::bail;
-use api::{DeployedWorkerView, Problem, WorkerActionView};
+use api::{DeployedWorkerView, Problem, WorkerActionView, WorkerModel, WorkerView};
 
 use crate::arguments::{CancelArguments, InstanceArguments, Output};
 use crate::client::{self, Client, segment};
@@ -40,15 +40,16 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
 }
 
 pub(super) const DISCARDS_FIELDS: &str =
-    "in edition 1, cancelling discards the fields of a class instance";
+    "in this stored program, cancelling discards the fields of a class instance";
 
-/// Explains what cancelling many instances does to their fields, if the worker is a class of edition 1 or 2.
+/// Warns if cancelling many instances discards their fields.
 pub(in crate::commands) fn explain_fields(client: &Client, worker: &str) {
     let deployed = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(worker)));
-    if deployed.is_ok_and(|it| it.worker.is_class && it.worker.edition < Some(3)) {
-        eprintln!(
-            "note: {DISCARDS_FIELDS}; in edition 2, it keeps them and cancels only the running handlers"
-        );
+    let discards_fields = |worker: &WorkerView| {
+        worker.is_class && worker.model == Some(WorkerModel::StoredAsync) && !worker.survives_cancel
+    };
+    if deployed.is_ok_and(|it| discards_fields(&it.worker)) {
+        eprintln!("note: {DISCARDS_FIELDS}");
     }
 }
 

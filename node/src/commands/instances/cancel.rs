@@ -1,15 +1,15 @@
-//! `troupe cancel`: cancels an instance, which undoes the completed steps of its sagas and then ends. A class
-//! instance of edition 2 continues, and only its handlers are cancelled.
+//! `troupe cancel`: cancels an instance, which undoes the completed steps of its sagas and then ends. An actor
+//! continues, and only its methods are cancelled.
 
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use api::{Accepted, DeployedWorkerView, InstanceView, LineView};
+use api::{Accepted, InstanceView, LineView, WorkerModel};
 
 use super::all_instances::DISCARDS_FIELDS;
 use super::result::has_ended;
 use crate::arguments::{CancelArguments, Output};
-use crate::client::{Client, instance_path, segment};
+use crate::client::{Client, instance_path};
 use crate::output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -20,11 +20,7 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
     let client = Client::new(&arguments.instance.client);
     let accepted: Accepted = client.delete(&format!("{path}?undo=true"))?;
     let mut view: InstanceView = client.get(&path)?;
-    if view.is_class
-        && keeps_fields(view.edition)
-        && !has_ended(&view)
-        && !is_workflow(&client, &view)
-    {
+    if view.survives_cancel && !has_ended(&view) {
         return report_handlers(arguments, &view);
     }
     let mut undone = Ok(());
@@ -55,13 +51,13 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
             quoted_name = output::shell_word(&name)
         )
     });
-    if view.edition >= Some(3) && view.calls.iter().any(|call| call.attempts > 0) {
+    if view.has_steps() && view.calls.iter().any(|call| call.attempts > 0) {
         output::line(&format!(
             "note      a failing call is still retried; if it has had no effect, end it with `troupe calls fail {quoted_name}`",
             quoted_name = output::shell_word(&name)
         ));
     }
-    if view.is_class && !keeps_fields(view.edition) {
+    if view.is_class && view.model == Some(WorkerModel::StoredAsync) && !view.survives_cancel {
         output::line(&format!(
             "warning   {DISCARDS_FIELDS}; to keep them, run `troupe restart {quoted_name}` before its next message",
             quoted_name = output::shell_word(&name)
@@ -72,19 +68,6 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
         output::line(&format!("note      {child}"));
     }
     undone
-}
-
-/// A class of edition 3 that is not a deployed actor is a workflow, perhaps an unexported one.
-fn is_workflow(client: &Client, view: &InstanceView) -> bool {
-    let deployed =
-        || client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(&view.name)));
-    view.edition >= Some(3) && !deployed().is_ok_and(|it| it.worker.daemon)
-}
-
-fn keeps_fields(edition: Option<u32>) -> bool {
-    edition
-        .and_then(vm::Edition::from_number)
-        .is_some_and(vm::Edition::keeps_fields_on_cancel)
 }
 
 /// Reports an instance that continues. `--within` must not kill it, because that would discard its fields.
@@ -138,10 +121,11 @@ fn end_within(
         let remaining = within.saturating_sub(started.elapsed());
         if remaining.is_zero() {
             let accepted: Accepted = client.delete(path)?;
+            let has_steps = view.has_steps();
             killed = accepted.left.map(|remaining| Killed {
                 undos: remaining.undos,
-                // Edition 3 runs an undo outside the code that waits. Its warning names the line.
-                at: view.waits_at.take().filter(|_| view.edition < Some(3)),
+                // A step runs its undo outside the code that waits. Its warning names the line.
+                at: view.waits_at.take().filter(|_| !has_steps),
             });
         } else {
             std::thread::sleep(remaining.min(POLL_INTERVAL));

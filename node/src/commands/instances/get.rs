@@ -27,15 +27,15 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     output::line(&format!("status    {}", view.status));
     print_wait(&view);
     crate::commands::services::calls::listing::print(&view.calls);
-    if view.edition.is_some() && !arguments.local {
+    if view.model.is_some_and(api::WorkerModel::is_async) && !arguments.local {
         crate::commands::services::calls::records::print_inherited_keys(&arguments.instance);
     }
     if view.undoes {
         output::line("undoing   the completed steps of a saga");
     }
     unresolved(&view.unresolved);
-    // Scripts may read these lines for the instances of earlier editions.
-    if arguments.verbose || view.edition < Some(3) {
+    // Scripts may read these lines for the instances of `act`.
+    if arguments.verbose || !view.has_steps() {
         print_internals(&view);
     } else {
         view.size = None;
@@ -56,9 +56,6 @@ fn print_internals(view: &InstanceView) {
     output::line(&format!("step      {}", view.step));
     output::line(&format!("mailbox   {}", view.mailbox));
     output::line(&format!("program   {}", view.program));
-    if let Some(edition) = view.edition {
-        output::line(&format!("edition   {edition}"));
-    }
     let node = view
         .node
         .as_ref()
@@ -70,7 +67,7 @@ fn print_internals(view: &InstanceView) {
 pub(super) fn print_states(view: &InstanceView) {
     for (at, state) in view.state.iter().enumerate() {
         let is_schedules = view.state_names.get(at).and_then(Option::as_deref) == Some("schedules");
-        let label = if is_schedules && view.edition >= Some(3) {
+        let label = if is_schedules && view.has_steps() {
             "schedules"
         } else {
             "state"

@@ -70,7 +70,7 @@ pub(in crate::commands) fn resume(
 /// Returns the run if it is soon suspended again. The client may lack the permission to read it.
 fn suspension_of(arguments: &InstanceArguments, resumed: &InstanceView) -> Option<InstanceView> {
     let (client, started) = (Client::new(&arguments.client), Instant::now());
-    while resumed.edition >= Some(3) && resumed.status == "waiting" && started.elapsed() < WATCH {
+    while resumed.has_steps() && resumed.status == "waiting" && started.elapsed() < WATCH {
         std::thread::sleep(WATCH / 10);
         let view: InstanceView = client.get(&instance_path(&arguments.instance)).ok()?;
         if view.status != "waiting" {

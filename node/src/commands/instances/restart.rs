@@ -11,13 +11,15 @@ pub(in crate::commands) fn run(
     RestartArguments {
         instance: arguments,
         dry_run,
+        renew_keys,
     }: &RestartArguments,
 ) -> anyhow::Result<()> {
     let calls = records::read(arguments);
     if *dry_run {
         return preview(&calls?, arguments.client.output);
     }
-    let path = format!("{}/restart", instance_path(&arguments.instance));
+    let query = if *renew_keys { "?renew_keys=true" } else { "" };
+    let path = format!("{}/restart{query}", instance_path(&arguments.instance));
     let view: InstanceView = Client::new(&arguments.client).post(&path, &(), None)?;
     if arguments.client.output == Output::Json {
         return output::json(&view);

@@ -22,7 +22,7 @@ pub(in crate::commands) fn warn(client: &Client, name: &str, delivery: &Delivery
     if let Ok(served) = served
         && served.worker.daemon
     {
-        let kind = if served.worker.edition >= Some(3) {
+        let kind = if served.worker.model == Some(api::WorkerModel::Actor) {
             "an actor"
         } else {
             "a daemon"

@@ -35,7 +35,7 @@ pub(super) struct PlannedRoute {
     outdated: BTreeMap<ShardId, u64>,
     /// Whether every shard already follows a route from these programs.
     pub(super) is_active: bool,
-    /// Whether some instances are no actors of edition 3 yet, and need a migration instead.
+    /// Whether some instances are no actors yet, and need a migration instead.
     pub(super) is_partial: bool,
     /// Whether this deploy changes the meaning of fields, which can fail for any instance.
     converts: bool,
@@ -69,7 +69,7 @@ impl PlannedRoute {
 enum SourcePlan {
     /// They already run it, or follow another program.
     Unrelated,
-    /// They are no actors of edition 3, and need a migration.
+    /// They are no actors, and need a migration.
     NoActor,
     /// They can take this plan.
     Direct(Box<MigrationPath>),

@@ -1,11 +1,14 @@
 //! Checks a change against the running instances and their callers.
 
+use api::Accept;
 use cluster::{Rejection, codes};
 use futures::future::{try_join, try_join3};
+use transport::Address;
 
 use super::Deploy;
 use crate::deployment::{Deployment, Moves, Scripts};
 use crate::gateway::GatewayError;
+use crate::stored::porting;
 
 fn refusal(problems: &[String]) -> GatewayError {
     let lines = problems.join("\n  ");
@@ -14,6 +17,39 @@ fn refusal(problems: &[String]) -> GatewayError {
 }
 
 impl Deployment {
+    /// Refuses a deploy that replaces the explicit keys of a stored program, unless it accepts that.
+    pub(super) async fn check_replaced_keys(
+        &self,
+        deploy: &mut Deploy,
+        scripts: &Scripts,
+    ) -> Result<(), GatewayError> {
+        let mut problems = Vec::new();
+        for (name, id) in self.gateway.names(&deploy.namespace) {
+            if let Some(new) = deploy.programs.iter().find(|it| it.deploys(&name)) {
+                let address = Address::bare(deploy.namespace.clone(), &name)?;
+                let old = self.gateway.program(id, &address).await?;
+                problems.extend(porting::replaced_keys(&old, &new.program, &name));
+            }
+        }
+        if problems.is_empty() {
+            return Ok(());
+        }
+        match &mut deploy.migrate {
+            // The operator had no other way to deploy, so this is no consent to new keys for the open requests of runs.
+            Some(migrate) if migrate.accept.contains(&Accept::Keys) => {
+                migrate.accept.retain(|it| *it != Accept::Keys);
+                deploy.notes.push(
+                    "`--accept keys` has applied to the explicit keys of stored programs; to apply it to running \
+                     instances too, use `troupe migrate`"
+                        .to_owned(),
+                );
+            }
+            _ if scripts.requires_decisions => return Err(refusal(&problems)),
+            _ => deploy.warnings.extend(problems),
+        }
+        Ok(())
+    }
+
     /// Adds warnings and the preview to a change, or refuses it with all missing decisions. A rollback has no `scripts`,
     /// and is never refused.
     pub(super) async fn check_change(
@@ -25,7 +61,8 @@ impl Deployment {
         let options = deploy.options()?;
         let namespace = &deploy.namespace;
         let programs = &deploy.programs;
-        let requires_decisions = scripts.is_some_and(|it| it.requires_decisions);
+        let requires_decisions =
+            !options.restart && scripts.is_some_and(|it| it.requires_decisions);
         let mut problems = Vec::new();
         if let Some(scripts) = scripts {
             let renames = self.check_renames(namespace, scripts, programs, &deploy.obsolete);
@@ -33,12 +70,13 @@ impl Deployment {
             problems.extend(conflicts);
             deploy.warnings.extend(warnings);
         }
-        // A name that would hide the data of another worker also stops `troupe dev` and `--restart`.
+        // A doubtful name also stops `--restart`, and one that would hide the data of another worker `troupe dev`.
         let is_strict = requires_decisions || !problems.is_empty();
         // `troupe dev` migrates, but reports what a plain deploy would ask.
         let migrates = deploy.migrates() && (requires_decisions || options.restart);
         let callers = Box::pin(self.check_callers(namespace, programs, &deploy.removed, migrates));
         let callers = if options.restart {
+            Box::pin(self.check_restarts(moves, &options)).await?;
             callers.await?
         } else {
             let checks = Box::pin(self.check_moves(moves, deploy.is_dry_run()));

@@ -123,6 +123,15 @@ impl Deploy {
         self.migrate.as_ref().is_some_and(|it| !it.follow)
     }
 
+    /// A plain deploy moves no command tree, so the dry run of scripts that have nothing else previews a migration.
+    fn preview_trees(&mut self) {
+        let mut workers = self.programs.iter().flat_map(|it| it.program.workers());
+        let has_async = workers.any(vm::WorkerDefinition::is_async);
+        if let Some(migrate) = &mut self.migrate {
+            migrate.follow &= has_async || !migrate.dry_run;
+        }
+    }
+
     fn reach<'a>(&self, options: &'a MigrationOptions) -> Reach<'a> {
         match self.kind {
             RolloutKind::Deploy if self.migrates() => Reach::Migrate(options),
@@ -205,7 +214,9 @@ impl Deployment {
         }
         Box::pin(self.report(&mut deploy)).await;
         // `troupe dev` deploys whenever a file is saved, and nobody rolls that back.
-        if matches!(&request.source, Source::Scripts(scripts) if scripts.requires_decisions) {
+        if matches!(&request.source, Source::Scripts(scripts) if scripts.requires_decisions)
+            && !deploy.options()?.restart
+        {
             deploy.report_unchanged(&self.gateway.system());
         }
         Ok(deploy)
@@ -267,15 +278,15 @@ impl Deployment {
         deploy: &mut Deploy,
         scripts: &Scripts,
     ) -> Result<(), GatewayError> {
-        let upgraded = if deploy.is_dry_run() {
-            Ok(())
+        if deploy.is_dry_run() {
+            self.gateway.require_compiler_target()?;
         } else {
-            self.gateway.await_upgrade().await
-        };
+            self.gateway.await_deployable().await?;
+        }
         deploy.programs = self.compiled(scripts).await?;
-        // The general error suggests a node of the earlier release, which would ignore the edition.
-        self.check_editions(&deploy.programs)?;
-        upgraded?;
+        self.check_budgets(&deploy.programs)?;
+        deploy.preview_trees();
+        Box::pin(self.check_replaced_keys(deploy, scripts)).await?;
         deploy.checked_at = self.await_earlier_rollouts(deploy).await;
         let namespace = &deploy.namespace;
         let reads = deploy

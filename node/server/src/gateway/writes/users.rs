@@ -23,7 +23,7 @@ impl Gateway {
             .is_some_and(|it| it.class().is_some());
         if !has_methods || !program.edition().has_workflows() {
             return Err(GatewayError::BadRequest(format!(
-                "`{}` is not a class of edition 3, so a page cannot call it",
+                "`{}` is neither an actor nor a workflow class, so a page cannot call it",
                 to.name()
             )));
         }

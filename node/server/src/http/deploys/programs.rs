@@ -17,6 +17,7 @@ use crate::gateway::{Gateway, GatewayError};
 use crate::http::Context;
 use crate::http::authorization::Caller;
 use crate::http::request::{Body, PathParameters, ScriptsBody, WaitName, delivery};
+use crate::stored::{old_clients, workers};
 
 /// `POST /v1/programs`: compiles and deploys the files. If one does not compile, none is deployed.
 pub(in crate::http) async fn deploy(
@@ -26,10 +27,10 @@ pub(in crate::http) async fn deploy(
     ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<DeployResponse>, GatewayError> {
     let namespace = Namespace::new(path.namespace())?;
-    let mut body: DeployRequest = body.json()?;
+    let mut body = deploy_request(&body)?;
     let migrate = body.migrate.take();
     let mut scripts = scripts(body)?;
-    scripts.requires_decisions = !migrate.as_ref().is_some_and(|migrate| migrate.restart);
+    scripts.requires_decisions = true;
     let request = Request {
         namespace,
         source: Source::Scripts(Box::new(scripts)),
@@ -209,7 +210,8 @@ fn worker_view(
         keyed: worker.options.keyed(),
         reactive: worker.options.reactive,
         next_run: crate::schedules::Calendar::of(gateway).next_time(worker),
-        edition: worker.is_async().then(|| program.edition().number()),
+        model: Some(workers::model(program, worker)),
+        survives_cancel: workers::survives_cancel(program, worker),
         is_class: worker.class().is_some(),
     }
 }
@@ -234,19 +236,19 @@ fn older_view(older: OutdatedInstances) -> OutdatedInstancesView {
     }
 }
 
+pub(in crate::http) fn deploy_request(body: &Body) -> Result<DeployRequest, GatewayError> {
+    body.json().or_else(|error| {
+        let fields = body.json().ok();
+        fields.and_then(old_clients::deploy_request).ok_or(error)
+    })
+}
+
 /// Collects the files of a request by their normalized paths.
 pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, GatewayError> {
     if request.files.is_empty() {
         return Err(GatewayError::BadRequest(
             "the request has no files".to_owned(),
         ));
-    }
-    if let Some(edition) = request.requires_edition
-        && vm::Edition::from_number(edition).is_none()
-    {
-        return Err(GatewayError::BadRequest(format!(
-            "this node does not support edition {edition}; upgrade the cluster"
-        )));
     }
     let mut scripts = Scripts {
         is_whole_project: request.whole_project,

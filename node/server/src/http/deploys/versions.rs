@@ -49,7 +49,7 @@ pub(in crate::http) async fn show(
             None if worker.is_async() => WorkerKind::Async,
             None => WorkerKind::Tree,
         },
-        edition: worker.is_async().then(|| program.edition().number()),
+        model: Some(crate::stored::workers::model(&program, worker)),
         files: files.collect(),
         manifest: compiler::manifest_of(&program).map(|source| SourceFile {
             name: compiler::modules::MANIFEST.to_owned(),

@@ -52,7 +52,7 @@ pub(in crate::http) async fn show_with(
     Parameters(parameters): Parameters<PastParameters>,
     ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<PastPage>, GatewayError> {
-    let mut scripts = programs::scripts(body.json()?)?;
+    let mut scripts = programs::scripts(programs::deploy_request(&body)?)?;
     scripts.files.salt = Some(context.deployment()?.salt());
     let program = crate::deployment::program_with(&scripts, path.get("name")).await?;
     page(&context, &path, &parameters, Some(program)).await

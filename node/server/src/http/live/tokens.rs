@@ -48,7 +48,7 @@ pub(in crate::http) async fn issue(
     if let Some(worker) = worker_that_needs_consent(&context, &namespace).await? {
         return Ok(refuse(format!(
             "the namespace has secrets, and `{worker}` runs a program in which a user's text could select one through a \
-             guessable placeholder; deploy it again in edition 3 and migrate its instances, or add \"{namespace}\" to \
+             guessable placeholder; deploy it again and migrate its instances, or add \"{namespace}\" to \
              `accept_guessable_placeholders` in the table `[user_tokens]` of `access.toml`"
         )));
     }

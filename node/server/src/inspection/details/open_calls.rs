@@ -158,7 +158,7 @@ impl Inspection {
         if !self.gateway.supports(Semantics::tracks_calls) {
             return Err(self.gateway.upgrade_in_progress());
         }
-        let (_, run, edition) = self.running(caller).await?;
+        let (_, run, program) = self.running(caller).await?;
         let calls = run.map(|run| calls_by_id(caller, &run));
         let Some((call, service)) = calls.and_then(|mut calls| calls.remove(id)) else {
             return Err(GatewayError::NotFound(format!(
@@ -168,7 +168,7 @@ impl Inspection {
         };
         // A step records its answer, so a mistake could not be corrected.
         if let CallAction::Answer(reply) = &action
-            && edition.records_steps()
+            && crate::stored::workers::records_steps(&program)
             && BuiltIn::of(service.name()) == Some(BuiltIn::Http)
             && !reply
                 .data()
@@ -287,11 +287,11 @@ impl Inspection {
         }
     }
 
-    /// Returns an instance, its run unless that has ended, and its edition.
+    /// Returns an instance, its run unless that has ended, and its program.
     async fn running(
         &self,
         caller: &Address,
-    ) -> Result<(InstanceView, Option<Worker>, vm::Edition), GatewayError> {
+    ) -> Result<(InstanceView, Option<Worker>, std::sync::Arc<vm::Program>), GatewayError> {
         let Some(shown) = self
             .gateway
             .instance(caller, Consistency::Linearisable)
@@ -304,7 +304,7 @@ impl Inspection {
         let is_running = view.status == InstanceStatus::Running;
         let snapshot = view.snapshot.as_ref().filter(|_| is_running);
         let run = snapshot.and_then(|snapshot| script::run(&program, snapshot).ok());
-        Ok((shown.view, run, program.edition()))
+        Ok((shown.view, run, program))
     }
 }
 

@@ -102,6 +102,8 @@ impl Jobs {
             }
             BatchAction::Erase => self.erase_selected(&target, selected).await?,
             BatchAction::Restart => {
+                let inspection = Inspection::new(Arc::clone(&self.gateway));
+                inspection.check_restart(&target).await?;
                 self.gateway.restart(&target, &delivery).await?;
                 true
             }

@@ -203,7 +203,7 @@ async fn a_link_that_repeats_the_query_can_be_followed() {
         vendor.address
     ));
     let echoed = vendor.client.send(first).await.unwrap();
-    // A program of edition 3 accepts no other placeholder than its own.
+    // A new program accepts no other placeholder than its own.
     assert!(text(&echoed).contains(&placeholder));
     let link = text(&echoed).split(' ').next().unwrap();
     let received = vendor.send(link, JSON, "").await.unwrap();

@@ -206,16 +206,15 @@ fn deployed(client: &Client, form: Output) -> anyhow::Result<()> {
         eprintln!("no workers are deployed; deploy one with `troupe deploy FILE`");
     }
     let rows = page.workers.iter().map(|served| {
-        let row = vec![
+        vec![
             served.worker.shown_name().to_owned(),
             served.worker.kind().to_owned(),
             served.file.clone(),
             served.program[..12].to_owned(),
             served.worker.next_run.clone().unwrap_or_default(),
-        ];
-        (&served.worker, row)
+        ]
     });
-    output::workers(&["worker", "kind", "file", "program", "next run"], rows);
+    output::table(&["worker", "kind", "file", "program", "next run"], rows);
     Ok(())
 }
 

@@ -51,6 +51,12 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
             rows,
         );
     }
+    for it in &page.unsafe_workers {
+        output::line(&format!(
+            "warning: {} ({}) was compiled with unsafe rules: {}",
+            it.worker, it.file, it.message
+        ));
+    }
     print_deadlocks(arguments, &page);
     print_dead_letters(arguments, &client);
     print_queues(arguments, &client);
