@@ -1,7 +1,7 @@
 // The workers of exhaustion.py.
-import { actor, emit, sleep, until, workflow } from "troupe";
+import { actor, emit, sleep, workflow } from "troupe";
 
-export const Waiter = workflow(async () => until(() => false));
+export const Waiter = workflow(async () => sleep("1d"));
 
 export const Images = workflow(async () => {
   for (let number = 0; number < 10; number++) {

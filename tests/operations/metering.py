@@ -88,7 +88,7 @@ USES = {
     "failed undo": f"{FOREVER} await saga(async () => {{ "
     "await step('s', () => {}, { repeat: true, undo: () => { throw new FinalError('no', { cause: v }); } }); "
     "throw new FinalError('no'); }).catch(() => {});",
-    "rejection": "for (let n = 0; n < 100; n++) Promise.reject(v); await until(() => false);",
+    "rejection": "for (let n = 0; n < 100; n++) Promise.reject(v); await sleep('1d');",
     "step input": IN_RERUN % f"{FOREVER} await step('s', () => {{ v; }}, {{ repeat: true }});",
     "step result": IN_RERUN % f"{FOREVER} await step('s', () => v, {{ repeat: true }});",
 }
