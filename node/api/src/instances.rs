@@ -64,6 +64,10 @@ pub struct InstanceView {
     /// Whether a cancellation ends only the running methods of the instance, which keeps its fields.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub survives_cancel: bool,
+    /// The fields that only a stored program has.
+    #[serde(flatten)]
+    #[schema(ignore)]
+    pub stored: crate::StoredFields,
     /// Whether the worker is a class.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_class: bool,

@@ -24,6 +24,7 @@ mod replay;
 mod runs;
 mod schedules;
 mod services;
+mod stored;
 mod user_tokens;
 
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
@@ -91,6 +92,7 @@ pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, Sch
 pub use services::{
     ServiceFailure, ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView, socket,
 };
+pub use stored::StoredFields;
 pub use user_tokens::{UserGrant, UserLimits, UserTokenRequest, UserTokenView, ValueGrant};
 
 /// The request header with which the sender of a message announces that it will fetch the reply in a later request.

@@ -367,6 +367,10 @@ pub struct WorkerView {
     /// Whether a cancellation ends only the running methods of an instance, which keeps its fields.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub survives_cancel: bool,
+    /// The fields that only a stored program has.
+    #[serde(flatten)]
+    #[schema(ignore)]
+    pub stored: crate::StoredFields,
     /// Whether the worker is a class.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_class: bool,

@@ -51,6 +51,7 @@ pub fn instance(
         wait_state: details.waiting.map(|it| it.state.as_str().to_owned()),
         model: details.model,
         survives_cancel: details.survives_cancel,
+        stored: details.stored,
         is_class: details.is_class,
         program: instance.program.to_string(),
         shard: shard.0,

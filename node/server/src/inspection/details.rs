@@ -27,6 +27,8 @@ pub struct InstanceDetails {
     pub model: Option<api::WorkerModel>,
     /// Whether a cancellation ends only the running methods.
     pub survives_cancel: bool,
+    /// The fields that only a stored program has.
+    pub stored: api::StoredFields,
     /// Whether the worker is a class.
     pub is_class: bool,
     /// Whether the run is undoing saga steps.
@@ -85,6 +87,7 @@ impl Inspection {
         Ok(InstanceDetails {
             model: worker.map(|worker| workers::model(&program, worker)),
             survives_cancel: worker.is_some_and(|it| workers::survives_cancel(&program, it)),
+            stored: workers::stored_fields(&program, &view.worker),
             is_class: worker.is_some_and(|worker| worker.class().is_some()),
             unresolved: run
                 .iter()

@@ -44,7 +44,7 @@ mod tests {
                 .unwrap()
                 .program
         };
-        let earlier = compile("export const Main = act(() => complete('keepKey'));");
+        let earlier = compile("export const Main = act(() => waitFor(m => m.keepKey));");
         let current = compile(
             "import { workflow } from 'troupe'; export const Main = workflow(async url => fetch(url));",
         );

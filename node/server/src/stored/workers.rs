@@ -1,6 +1,6 @@
 //! Describes a worker to clients. Stored programs can have kinds of workers and rules that no longer compile.
 
-use api::{UnsafeWorker, WorkerModel};
+use api::{StoredFields, UnsafeWorker, WorkerModel};
 use vm::{Program, WorkerDefinition};
 
 /// Returns whether a worker is an async function or a class of `act`, whose scheduler infers its idempotency keys.
@@ -32,6 +32,14 @@ pub(crate) fn survives_cancel(program: &Program, worker: &WorkerDefinition) -> b
     worker.class().is_some()
         && !program.is_workflow(worker)
         && program.edition().keeps_fields_on_cancel()
+}
+
+pub(crate) fn stored_fields(program: &Program, name: &str) -> StoredFields {
+    StoredFields {
+        edition: program
+            .has_unsafe_rules(name)
+            .then(|| program.edition().number()),
+    }
 }
 
 /// Returns the entry of a deployed worker in the list of problems, if it has unsafe rules.

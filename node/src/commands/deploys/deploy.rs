@@ -300,6 +300,7 @@ mod tests {
             next_run: None,
             model: None,
             survives_cancel: false,
+            stored: api::StoredFields::default(),
             is_class: false,
         };
         let deployed = ProgramView {

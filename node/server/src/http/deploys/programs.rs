@@ -212,6 +212,7 @@ fn worker_view(
         next_run: crate::schedules::Calendar::of(gateway).next_time(worker),
         model: Some(workers::model(program, worker)),
         survives_cancel: workers::survives_cancel(program, worker),
+        stored: workers::stored_fields(program, &worker.name),
         is_class: worker.class().is_some(),
     }
 }
