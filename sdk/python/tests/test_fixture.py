@@ -44,7 +44,7 @@ def test_time_duplicates_and_deployment(troupe_env, service, tmp_path):
     assert (request.type, request.args, keys) == ("save", [7], [request.key] * 2)
 
     script = tmp_path / "late.js"
-    script.write_text("export const Late = act(async () => 5);")
+    script.write_text('import { workflow } from "troupe"; export const Late = workflow(async () => 5);')
     troupe_env.deploy(script)
     assert troupe_env.client.worker("Late").start().result() == 5
     script.write_text("export const Late = act(;")

@@ -1,12 +1,15 @@
 // The workers of the Python SDK's tests.
 
-export const Echo = act(async (self, { config }) => config);
+import { FinalError, actor, call, emit, sleep, step, until, workflow } from "troupe";
 
-export const Failing = act(async (self, { config }) => {
-  throw Object.assign(new Error("out of stock"), config);
+// A command tree, so that a start with another config attaches to the run.
+export const Echo = act((self, { config, complete }) => complete(config));
+
+export const Failing = workflow(async details => {
+  throw Object.assign(new FinalError("out of stock"), details);
 });
 
-export const Account = act(class {
+export const Account = actor(class {
   balance = 0;
   get doubled() { return this.balance * 2; }
   deposit(cents) { return this.balance += cents; }
@@ -15,29 +18,34 @@ export const Account = act(class {
   async reach(cents) { await until(() => this.balance >= cents); return this.balance; }
 }, { concurrent: ["reach"], labels: account => ({ band: account.balance > 100 ? "a&b =c" : "low" }) });
 
-export const Ticker = act(async (self, { config, outbox }) => {
-  for (let number = 0; number < config; number++) send(outbox, number);
-  const message = await receive(m => m.type === "stop" || m.type === "throw", { others: "drop" });
-  if (message.type === "throw") throw Object.assign(new Error("told to"), { reason: 7 });
-  send(outbox, "last");
-  return "stopped";
-});
+// A command tree, because only that can drop a message.
+export const Ticker = act((self, { config, outbox, complete, fail }) => sequence([
+  forEach(readState(config, count => Array.from({ length: count }, (_, number) => number)), number => send(outbox, number)),
+  waitFor(
+    m => m.type === "stop" || m.type === "throw",
+    message => whenState(readState(message, m => m.type === "throw"), fail({ message: "told to", reason: 7 })),
+    { others: "drop" },
+  ),
+  send(outbox, "last"),
+  complete("stopped"),
+]));
 
-export const Sleeper = act(async (self, { config }) => {
-  await sleep(config);
+export const Sleeper = workflow(async time => {
+  await sleep(time);
   return Date.now();
 });
 
 // Calls a service, and returns its reply or error with everything that it reported.
-export const Caller = act(async (self, { config, outbox }) => {
+export const Caller = workflow(async ({ service, message, timeout = "2m", options }) => {
   const reports = [];
   const progress = report => {
     reports.push(report);
-    send(outbox, "report");
+    emit("report");
   };
+  // Without this, the run would be suspended after the last attempt.
+  const otherwise = error => { throw error; };
   try {
-    const options = { timeout: config.timeout ?? "2m", progress, ...config.options };
-    return { value: await call(worker(config.service), config.message, options), reports };
+    return { value: await step("call", () => call(service, message, { timeout, progress }), { otherwise, ...options }), reports };
   } catch ({ code, status, message, body }) {
     return { error: { code, status, message, body }, reports };
   }

@@ -42,7 +42,7 @@ test("an order runs from start to result, and a repeated start attaches", async 
   await assert.rejects(next.result(), { name: "WorkerFailed", outcome: "killed" });
 });
 
-test("a class has handlers, queries and idempotency keys", async () => {
+test("an actor has handlers, queries and idempotency keys", async () => {
   const counter = troupe.worker("Counter", 1);
   const once = counter.with({ idempotencyKey: "add-5" });
   assert.deepEqual([await once.handlers.add(5), await once.handlers.add(5), await counter.handlers.add(undefined)], [5, 5, 6]);
@@ -73,7 +73,7 @@ test("list pages through the matching instances", async () => {
 test("mistakes of a caller name their cause", async () => {
   const untyped = connect({ url: env.url });
   await assert.rejects(untyped.worker("Ordre").start(), { code: "E-unknown-worker", status: 404, hint: /Order/ });
-  await assert.rejects(untyped.worker("Counter", 1).handlers.ad(), { code: "E0351", message: /no handler `ad`/ });
+  await assert.rejects(untyped.worker("Counter", 1).handlers.ad(), { code: "E0351", message: /no method `ad`/ });
   await assert.rejects(untyped.worker("Order", "none").attach(), { code: "E-unknown-instance" });
   await assert.rejects(untyped.worker("Counter", "none").send({}, { existing: true }), { name: "NotDelivered", code: "E-ended" });
   await assert.rejects(connect({ url: `${env.url}/v1` }).worker("Order").start(), /no such route: \/v1\/v1\//);

@@ -83,7 +83,7 @@ async function measure(library, ask, config, key) {
   const started = process.cpuUsage();
   const expected = await converse(ask, { ...config, perWrite: 1e9 }, () => {});
   const { user, system } = process.cpuUsage(started), before = usage();
-  cli("start", library, "--key", key, "--config", JSON.stringify(config));
+  cli("start", library, "--key", key, "--input", JSON.stringify(config));
   // Unlike a request for the instance, this does not decode it.
   await until(key, async () => (await get(`/v1/workers/${library}/instances?status=waiting`)).instances.length === 0);
   const instance = await get(`/v1/workers/${library}/instances/${key}`);
@@ -99,10 +99,10 @@ for (const library of LIBRARIES) {
     [`${library} ${scenario} ${variant}`, { api: `http://${host}`, scenario, size: size / divisor, perWrite }]));
   const chosen = cases.filter(([name]) => name.match(options.only ?? ""));
   if (chosen.length === 0) continue;
-  writeFileSync(join(work, `${library}-worker.js`), `"use edition 2";
+  writeFileSync(join(work, `${library}-worker.js`), `import { emit, workflow } from "troupe";
     import { ask } from "./libraries/${library}.js";
     import { converse } from "./scenarios.js";
-    export const ${library} = act(async (self, { config, outbox }) => converse(ask, config, text => send(outbox, { text })));`);
+    export const ${library} = workflow(async input => converse(ask, input, text => emit({ text })));`);
   cli("deploy", `${library}-worker.js`);
   const { ask } = await import(join(work, "libraries", `${library}.js`));
   for (const [name, config] of chosen) {

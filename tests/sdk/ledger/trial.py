@@ -46,7 +46,7 @@ class Ledger:
 
     def check_reply(self, wallet: str, entry: Entry, reply: Any) -> None:
         booking = self.bookings[entry["id"]] = reply.get("booking")
-        expected = {"wallet": {"$address": f"Wallet/{wallet}"}, "id": entry["id"], "booking": booking}
+        expected = {"wallet": wallet, "id": entry["id"], "booking": booking}
         check_equal(reply, {**expected, "balance": self.credit(wallet, entry)}, f"the reply to {entry['id']}")
 
     def check_result(self, entry: Entry, result: Any) -> None:
@@ -139,4 +139,4 @@ class Trial:
         for wallet, ids in self.ledger.wallets.items():
             view = json.loads(self.stage.deployment.command("get", f"Wallet/{wallet}", "--output", "json"))
             expected = {"cents": sum(self.ledger.cents[each] for each in ids), "ids": ids}
-            check_equal(view["state"][view["state_names"].index("book")], expected, f"the state of {wallet}")
+            check_equal(view["state"], [expected], f"the state of {wallet}")

@@ -1,7 +1,5 @@
 // The workflows and actors of the suite.
 
-"use edition 3";
-
 import { actor, emit, service, step, until, workflow } from "troupe";
 
 const issues = [{ message: "must be positive", path: ["cents"] }];

@@ -19,9 +19,9 @@ const result = await (await env.client.worker("Main").start()).result();
 console.log(result.twice, result.twise);
 `;
 const WORKER = `
-import { act, type AddressOf } from "troupe";
-declare const Twice: AddressOf<typeof import("./main.js").Twice>;
-export const Main = act(async () => remote(Twice).of(21));
+import { service, workflow } from "troupe";
+const twice = service<typeof import("./main.js").Twice>("Twice");
+export const Main = workflow(async () => twice.of(21));
 `;
 
 function run(cwd: string, command: string, ...args: string[]): string {

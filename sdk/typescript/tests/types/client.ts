@@ -1,6 +1,7 @@
 // A backend that imports the types of its workers beside @types/node. It is only type-checked, and never run.
 
 import { connect, context, service, validate, type Context, type Json } from "@troupe/sdk";
+import { service as stubOf, workflow } from "troupe";
 import { z } from "zod";
 import type { Payment, Probe } from "../services.js";
 import type * as shop from "../workers/shop.js";
@@ -56,13 +57,13 @@ await counter.query("total");
 await counter.handlers.doubled();
 
 export const Tree = act((_self: Troupe.Address<{ n: number }, { at: Date }>, helpers: Troupe.Helpers<void, string>) => helpers.complete("a"));
-export const Plain = act(async () => {});
+export const Plain = workflow(async () => {});
 const others = connect<{ Tree: typeof Tree; Plain: typeof Plain; limit: 5 }>();
 const reply = await others.worker("Tree").call({ n: 1 });
 expect<Same<typeof reply, { at: string }>>();
 const nothing = await (await others.worker("Plain").start()).result();
 expect<Same<typeof nothing, null>>();
-await others.worker("Plain").handlers.anything(await others.worker("Plain", 1).query("any", 1));
+await others.worker("Tree").handlers.anything(await others.worker("Tree", 1).query("any", 1));
 // @ts-expect-error: this export is not a worker
 others.worker("limit");
 
@@ -82,29 +83,31 @@ service("Typed", {
   several: (a: string, b: number, ctx: Context) => [a, b, ctx.attempt],
 });
 
-declare const payment: Troupe.AddressOf<typeof Payment>;
-declare const probe: Troupe.AddressOf<typeof Probe>;
+const payment = stubOf<typeof Payment>("Payment");
+const probe = stubOf<typeof Probe>("Probe");
 declare const prices: Troupe.AddressOf<typeof Prices>;
 declare const checked: Troupe.AddressOf<typeof Checked>;
 
-act(async () => {
-  const charged = await remote(payment).charge({ cents: 1 });
+workflow(async () => {
+  const charged = await payment.charge({ cents: 1 });
   expect<Same<typeof charged, { receipt: string; at: string }>>();
-  const refunded = await remote(payment).refund("a", "b");
+  const refunded = await payment.refund("a", "b");
   expect<Same<typeof refunded, null>>();
-  const approval = await remote(probe).later();
+  const approval = await probe.later();
   expect<Same<typeof approval, { approved: boolean }>>();
-  const sum = await remote(probe).checked({ n: "1" });
+  const sum = await probe.checked({ n: "1" });
   expect<Same<typeof sum, number>>();
-  const id = await call(checked, { id: "a" });
-  expect<Same<typeof id, string>>();
   // @ts-expect-error: an argument is missing
-  await remote(payment).refund("a");
+  await payment.refund("a");
   // @ts-expect-error: the caller passes the input of the schema, not its output
-  await remote(probe).checked({ n: 1 });
-  // @ts-expect-error: a misspelled property of the reply
-  console.log((await call(prices, { item: "a" })).cent);
+  await probe.checked({ n: 1 });
 });
+
+act(() => sequence([
+  call(checked, { id: "a" }, id => expect<Same<typeof id, Troupe.MessageHandle<string>>>()),
+  // @ts-expect-error: a misspelled property of the reply
+  call(prices, { item: "a" }, price => send(Log, readState(price, it => it.cent))),
+]));
 
 const submitted = await counter.handlers.add.submit(1);
 expect<Same<Awaited<ReturnType<typeof submitted.reply>>, number>>();
@@ -133,10 +136,8 @@ service("Files", { remove() {} }, { context: { remoev: false } });
 
 service("Inferred", { remove: (id: string, permanently = false) => [id, permanently satisfies boolean] }, { context: false });
 
-declare const files: Troupe.AddressOf<typeof Files>;
-
-act(async () => {
-  const stub = remote(files);
+workflow(async () => {
+  const stub = stubOf<typeof Files>("Files");
   const removed = await stub.remove("a", true);
   expect<Same<(typeof removed)[1], boolean>>();
   await Promise.all([stub.remove("a"), stub.optional("a"), stub.optional("a", true), stub.many("a", "b"), stub.none()]);

@@ -1,5 +1,6 @@
-"use edition 2";
 // The workers of the ledger suite. The service `Bank` is in bank.py and bank.cjs.
+
+import { actor, instanceKey, queryOf, reactive, service } from "troupe";
 
 interface Entry {
   id: string;
@@ -12,15 +13,13 @@ interface Bank {
   clear(entry: Entry): string;
 }
 
-const bank = remote<Bank>("Bank", { timeout: "10m" });
+const bank = service<Bank>("Bank", { timeout: "10m" });
 
-export const Wallet = act(class {
-  book = state({ cents: 0, ids: [] as string[] }, { as: "book" });
-  readonly #self: Troupe.Address;
+export const Wallet = actor(class {
+  cents = 0;
+  ids: string[] = [];
 
-  constructor(self: Troupe.Address) {
-    this.#self = self;
-  }
+  get balance() { return this.cents; }
 
   async deposit(entry: Entry) {
     return this.#credit(entry, await bank.book(entry));
@@ -31,41 +30,40 @@ export const Wallet = act(class {
   }
 
   #credit({ id, cents }: Entry, booking: string) {
-    this.book.cents += cents;
-    this.book.ids.push(id);
-    return { wallet: this.#self, id, balance: this.book.cents, booking };
+    this.cents += cents;
+    this.ids.push(id);
+    return { wallet: instanceKey(), id, balance: this.cents, booking };
   }
 });
 
-export const Balance = reactive((get, key: string) => get(stateOf(worker("Wallet", key), "book"))?.cents ?? 0);
+export const Balance = reactive((get, key: string) => get(queryOf(Wallet, key, "balance")));
+
+// The other workers are command trees, because a plain message must be able to start them.
 
 /** Ends once the bank has cleared its entry, which is its config or else its first message. */
-export const Transfer = act(async (_self, { config }: Troupe.Context<Entry | undefined>) => {
-  const entry: Entry = config?.id ? config : await receive();
-  return { id: entry.id, booking: await bank.clear(entry) };
+export const Transfer = act((_self, { config, complete }) => {
+  const clear = (entry: Troupe.Ref<Entry>) => call(worker("Bank"), { type: "clear", args: [entry] }, booking =>
+    complete({ id: readState(entry, ({ id }) => id), booking }), { timeout: "10m" });
+  return whenState(readState(config, entry => entry?.id), clear(config), waitFor(() => true, clear));
 });
+
+function logged(line: number): number {
+  console.log(String(line));
+  return line;
+}
 
 /** Writes consecutive numbers to its output and its log, as many as each message requests. */
-export const Statement = act(async (_self, { outbox }) => {
-  let count = 0;
-  for (;;) {
-    const { lines, isLast } = await receive();
-    for (const end = count + lines; count < end; count++) {
-      send(outbox, count);
-      console.log(String(count));
-    }
-    if (isLast) return count;
-  }
-});
+export const Statement = act((_self, { outbox, complete }) => withState(() => 0, count =>
+  whileLoop(() => waitFor(() => true, message => sequence([
+    forEach(computeState([count, message], (first, { lines }) => Array.from({ length: lines }, (_, at) => first + at)), line =>
+      send(outbox, readState(line, logged))),
+    modifyState(count, computeState([message], ({ lines }) => before => before + lines)),
+    whenState(readState(message, ({ isLast }) => isLast), complete(count)),
+  ])))));
 
 /** Collects the ids of its messages. `token` differs between runs. */
-export const Batch = act(async () => {
-  const token = Math.random().toString(36);
-  const ids: string[] = [];
-  for (;;) {
-    const message = await receive();
-    if (message.isLast) return { token, ids };
-    ids.push(message.id);
-    reply(message, { token, id: message.id });
-  }
-});
+export const Batch = act((_self, { complete }) => withState(() => ({ token: uuid(), ids: [] }), batch =>
+  whileLoop(() => waitFor(() => true, message => whenState(readState(message, ({ isLast }) => isLast), complete(batch), sequence([
+    modifyState(batch, computeState([message], ({ id }) => state => ({ ...state, ids: [...state.ids, id] }))),
+    reply(message, computeState([batch, message], ({ token }, { id }) => ({ token, id }))),
+  ]))))));

@@ -1,8 +1,7 @@
-// Sends one explicit key to several services, which only editions 1 and 2 can do.
-"use edition 2";
+// Sends one explicit key to several services, which only a command tree can do.
 
-export const SharedKey = act(async (self, { config }) => {
-  const lines = [];
-  for (const name of config) lines.push((await call(worker(name), { type: "save", args: [-2] }, { key: "same" })).line);
-  return lines;
-});
+export const SharedKey = act((self, { config, complete }) => forEach(
+  config,
+  (name, { done }) => call(readState(name, it => worker(it)), { type: "save", args: [-2] }, done, { key: "same" }),
+  { results: replies => complete(readState(replies, all => all.map(({ line }) => line))) },
+));
