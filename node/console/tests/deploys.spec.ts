@@ -5,29 +5,31 @@ import path from "node:path";
 import type { Locator, Page } from "@playwright/test";
 import { checkScreen, expect, type Schemas, test } from "./support/index.ts";
 
-const FIRST = `export const Ticket = act(async () => {
-  await receive(m => m.type === "open");
-  await receive(m => m.type === "close");
-  return "closed";
-});
-export const Tally = act(class {
+const FIRST = `export const Ticket = act((self, { complete }) => sequence([
+  waitFor(m => m.type === "open"),
+  waitFor(m => m.type === "close"),
+  complete("closed"),
+]));
+export const Tally = actor(class {
   count = 0;
   note = "<b>old</b>";
   add(n) { this.count += n; }
 });
+import { actor } from "troupe";
 `;
 
 /** The second wait is replaced with two others, and the field `note` is gone. */
-const SECOND = `export const Ticket = act(async () => {
-  await receive(m => m.type === "open");
-  await receive(m => m.kind === "review");
-  await receive(m => m.kind === "resolve");
-  return "resolved";
-});
-export const Tally = act(class {
+const SECOND = `export const Ticket = act((self, { complete }) => sequence([
+  waitFor(m => m.type === "open"),
+  waitFor(m => m.kind === "review"),
+  waitFor(m => m.kind === "resolve"),
+  complete("resolved"),
+]));
+export const Tally = actor(class {
   count = 0;
   add(n) { this.count += n; }
 });
+import { actor } from "troupe";
 `;
 
 const button = (scope: Page | Locator, name: string): Locator => scope.getByRole("button", { name, exact: true });
@@ -48,7 +50,7 @@ test("an upload migrates instances after a line is chosen and a risk is accepted
 
   await page.goto(`/console/ns/${ns.namespace}/deploys`);
   await button(page, "New deploy").click();
-  await upload(page, "desk.js", SECOND.replace('"open");', '"open";'));
+  await upload(page, "desk.js", SECOND.replace('"open"),', '"open";'));
   await button(page, "Review changes").click();
   await expect(page.getByRole("alert")).toContainText("desk.js:2");
   await upload(page, "desk.js", SECOND);
@@ -60,7 +62,7 @@ test("an upload migrates instances after a line is chosen and a risk is accepted
   await button(ticket, "Change line").click();
   await page.getByRole("dialog").getByText('"resolve"').click();
   await button(page, "Use this line").click();
-  await expect(ticket).toContainText('Continues at desk.js:4await receive(m => m.kind === "resolve");');
+  await expect(ticket).toContainText('Continues at desk.js:4waitFor(m => m.kind === "resolve"),');
   await checkScreen(page, "deploy-review");
 
   await confirm(page, "Accept risk: lost", "Accept risk");
@@ -80,21 +82,26 @@ test("an upload migrates instances after a line is chosen and a risk is accepted
   expect((await ns.waitFor("Ticket/a", "completed")).result).toBe("resolved");
 });
 
-const INVOICE = `"use edition 2";
-export const Invoice = act(async (self, { outbox }) => {
-  const { cents } = await receive(m => m.type === "open");
-  const total = cents + 10;
-  send(outbox, { total });
-  await receive(m => m.type === "approve");
-  await receive(m => m.type === "close");
-  return total;
+const INVOICE = `import { emit, until, workflow } from "troupe";
+export const Invoice = workflow(class {
+  isApproved = false;
+  isClosed = false;
+  async run({ cents }) {
+    const total = cents + 10;
+    emit({ total });
+    await until(() => this.isApproved);
+    await until(() => this.isClosed);
+    return total;
+  }
+  approve() { this.isApproved = true; }
+  close() { this.isClosed = true; }
 });
 `;
 
 test("runs whose past differs are refused, and move with a warning once accepted", async ({ page, freshNamespace }) => {
   const ns = await freshNamespace({ empty: true });
   await ns.deploy({ "invoice.js": INVOICE });
-  for (const key of ["a", "b"]) await ns.send(`Invoice/${key}`, { type: "open", cents: 500 });
+  for (const key of ["a", "b"]) await ns.post("/workers/Invoice/instances?wait=turn", { key, input: { cents: 500 } });
   await ns.send("Invoice/b", { type: "approve" });
   const refusals = page.getByRole("group", { name: /^Refusal for Invoice/ });
   const warnings = page.getByRole("group", { name: /^Warning for Invoice/ });
@@ -151,7 +158,7 @@ test("a worker is edited, compared, migrated, rolled back and undeployed", async
   const older = page.getByRole("link", { name: "1 instance" });
   await expect(older).toHaveAttribute("href", new RegExp(`instances\\?worker=Ticket&program=${first}`));
   await page.getByRole("tab", { name: "Changes" }).click();
-  await expect(page.getByLabel("Changes to desk.js")).toContainText('return "closed"; // edited');
+  await expect(page.getByLabel("Changes to desk.js")).toContainText('complete("closed"), // edited');
   await checkScreen(page, "worker");
 
   await button(page, "Preview migration").click();
@@ -187,8 +194,9 @@ test("a folder deploys its entry file with its imports and packages", async ({ p
     "src/lib/base.js": "export const BASE = 21;",
     "src/flows/answer.test.js": "act(",
     "src/flows/answer.js": `import { double } from "double";
+import { workflow } from "troupe";
 import { BASE } from "../lib/base.js";
-export const Answer = act(async () => { await receive(); return double(BASE); });`,
+export const Answer = workflow(async () => double(BASE));`,
   };
   for (const [name, source] of Object.entries(files)) {
     mkdirSync(path.dirname(path.join(project, name)), { recursive: true });
@@ -203,6 +211,6 @@ export const Answer = act(async () => { await receive(); return double(BASE); })
   await expect(page.getByLabel("Changes to lib/base.js")).toContainText("BASE = 21");
   await confirm(page, "Deploy");
   await expect(page.getByRole("link", { name: "Answer" })).toBeVisible();
-  await ns.send("Answer/a", {});
+  await ns.post("/workers/Answer/instances", { key: "a" });
   expect((await ns.waitFor("Answer/a", "completed")).result).toBe(42);
 });

@@ -1,30 +1,34 @@
-// Bad data and a lost node: markup, a very large state, pruned history, and a node that dies during a stream.
+// Bad data and a lost node: markup, a very large state, pruned history, unsafe rules, and a node that dies
+// during a stream.
 
-import { Api, expect, expectAccessible, test } from "./support/index.ts";
+import { Api, expect, expectAccessible, type Schemas, test } from "./support/index.ts";
 
 const MARKUP = '<img src=x id="injected"><b>bold</b>';
 
-const ECHO = `export const Echo = act(async (self, { outbox }) => {
-  const seen = state({ text: "" });
-  const { text } = await receive();
-  seen.text = seen[text] = text;
+const ECHO = `function logged({ text }) {
   console.log(text);
-  send(outbox, { text });
-  await receive(m => { throw new Error(m.text); });
-}, { labels: seen => ({ text: seen.text }) });`;
+  return { text };
+}
+export const Echo = act((self, { outbox }) => withState(() => ({ text: "" }), seen => sequence([
+  waitFor(() => true, message => sequence([
+    modifyState(seen, computeState([message], ({ text }) => () => ({ text, [text]: text }))),
+    send(outbox, readState(message, logged)),
+  ])),
+  waitFor(m => { throw new Error(m.text); }),
+])), { labels: seen => ({ text: seen.text }) });`;
 
-const ARCHIVE = `export const Archive = act(class {
+const ARCHIVE = `import { actor } from "troupe";
+export const Archive = actor(class {
   rows = [];
   fill(count) {
     for (let row = 0; row < count; row++) this.rows.push({ row, text: String(row).padEnd(4000, ".") });
   }
 });`;
 
-const VISIT = `export const Visit = act(async () => {
-  const visit = state({ page: "" });
-  visit.page = (await receive()).page;
-  await receive();
-}, { key: m => m.user, reuse: "restart", retention: "1s" });`;
+const VISIT = `export const Visit = act(() => withState(() => ({ page: "" }), visit => sequence([
+  waitFor(() => true, message => modifyState(visit, computeState([message], ({ page }) => () => ({ page })))),
+  waitFor(() => true),
+])), { key: m => m.user, reuse: "restart", retention: "1s" });`;
 
 test("markup in keys, states, labels, logs and errors stays text", async ({ page, freshNamespace }) => {
   const ns = await freshNamespace({ empty: true });
@@ -95,6 +99,31 @@ test("pruned history is marked, and a link into it keeps its address", async ({ 
   await page.getByRole("tab", { name: "Timeline" }).click();
   await expect(page.getByText(`The history before turn ${history_first} was pruned.`)).toBeVisible();
   await expect(page.getByRole("table", { name: "Turns" })).toContainText("cart");
+});
+
+test("the overview lists a worker with unsafe rules, also before it has an instance", async ({
+  page,
+  freshNamespace,
+}) => {
+  const ns = await freshNamespace({ empty: true });
+  const { programs } = await ns.deploy({ "archive.js": ARCHIVE });
+  const notice = page.getByRole("note", { name: "Workers with unsafe rules" });
+  // Only an earlier release compiles such a program, so the entry is added on the way to the page.
+  let workers: Schemas["UnsafeWorker"][] = [
+    { worker: "Archive", file: "archive.js", program: programs[0]?.hash ?? "", message: "a retry can repeat a write" },
+  ];
+  await page.route("**/problems", async (route) => {
+    const problems = (await (await route.fetch()).json()) as Schemas["ProblemPage"];
+    await route.fulfill({ json: { ...problems, unsafe_workers: workers } });
+  });
+
+  await page.goto(`/console/ns/${ns.namespace}`);
+  await expect(notice).toContainText("a retry can repeat a write");
+  await expect(notice.getByRole("link", { name: "Archive" })).toHaveAttribute("href", /deploys\/workers\/Archive$/);
+  await expectAccessible(page);
+  workers = [];
+  await expect(notice).toBeHidden();
+  await page.unrouteAll({ behavior: "wait" });
 });
 
 test("a stream resumes without a gap when its node returns", async ({ page, cluster, freshNamespace }) => {

@@ -68,7 +68,7 @@ test("compares history with other inputs and other code", async ({ page, freshNa
   await replay.click();
   await expect(page.getByText("The new code behaves the same")).toBeVisible();
   const editor = page.getByRole("textbox", { name: "Source of order.ts" });
-  await replaceText(editor, editOrderSource('phase = "charging"', 'phase = "paying"'));
+  await replaceText(editor, editOrderSource('"charging"', '"paying"'));
   await replay.click();
   await expect(page.getByRole("table", { name: "Turns with a different state" })).toContainText(
     'phase "charging" → "paying"',

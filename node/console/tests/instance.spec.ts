@@ -3,19 +3,20 @@
 import type { Locator, Page } from "@playwright/test";
 import { checkScreen, expect, test } from "./support/index.ts";
 
-const KINDS = `
+const KINDS = `import { clock, reactive, sleep, spawn, workflow } from "troupe";
 export const Tick = reactive((get, n) => (get(clock(60000)) ? n + 41 : 0));
-export const Limited = act(async () => { await receive(); }, { limit: { runs: 1 } });
-const Part = act(async () => { await sleep("1h"); });
-export const Parent = act(async () => spawn(Part, {}, { result: true }));
-export const Echo = act(async (self, { outbox }) => {
-  for (;;) {
-    const { text } = await receive();
-    console.log("heard", text);
-    send(outbox, { text });
-  }
-}, { daemon: true });
+export const Limited = workflow(async () => { await sleep("1h"); }, { limit: { runs: 1 } });
+export const Part = workflow(async () => { await sleep("1h"); });
+export const Parent = workflow(async () => spawn(Part));
 `;
+
+const ECHO = `import { actor, emit } from "troupe";
+export const Echo = actor(class {
+  hear({ text }) {
+    console.log("heard", text);
+    emit({ text });
+  }
+});`;
 
 const open = (page: Page, namespace: string, address: string): Promise<unknown> =>
   page.goto(`/console/ns/${namespace}/instances/${address}`);
@@ -29,7 +30,7 @@ test("explains a stuck call and repairs it", async ({ page, freshNamespace }) =>
   await Promise.all([shop.order("1", "stuck"), shop.order("2", "stuck")]);
   await open(page, shop.namespace, "Order/1");
   await expect(diagnosis(page)).toContainText("503 card network unavailable");
-  await expect(diagnosis(page)).toContainText("await payments.charge");
+  await expect(diagnosis(page)).toContainText('call(Payments, { type: "charge"');
   await table(page, "Turns")
     .getByRole("button", { name: /\d+ turns/ })
     .click();
@@ -67,14 +68,14 @@ test("lists the undos before it cancels, kills or restarts", async ({ page, fres
   await open(page, shop.namespace, "Order/1");
   await button(page, "Cancel").click();
   await expect(dialog.getByRole("list", { name: "Open calls" })).toContainText("charge");
-  await expect(dialog.getByRole("list", { name: "Undos that will run" })).toContainText("payments.refund");
+  await expect(dialog.getByRole("list", { name: "Undos that will run" })).toContainText('type: "refund"');
   await button(dialog, "Cancel run").click();
   await shop.waitFor("Order/1", "cancelled");
 
   await open(page, shop.namespace, "Order/2");
   await button(page, "More").click();
   await page.getByRole("menuitem", { name: /^Kill/ }).click();
-  await expect(dialog.getByRole("list", { name: "Undos that will be lost" })).toContainText("stock.restock");
+  await expect(dialog.getByRole("list", { name: "Undos that will be lost" })).toContainText('type: "restock"');
   await button(dialog, "Kill run").click();
   await expect(diagnosis(page)).toContainText(/unresolved side effect/i);
   const killed = await shop.waitFor("Order/2", "killed");
@@ -122,16 +123,16 @@ test("shows failures, backoff, state and long histories", async ({ page, shop })
 
 test("follows turns, output and logs, and explains other waits", async ({ page, freshNamespace }) => {
   const api = await freshNamespace({ empty: true });
-  await api.deploy({ "kinds.js": KINDS });
+  await api.deploy({ "kinds.js": KINDS, "echo.js": ECHO });
   const key = "<b>a/b %2F ü</b>";
-  await api.send(`Echo/${key}`, { text: "first" });
+  await api.send(`Echo/${key}`, { type: "hear", text: "first" });
   await open(page, api.namespace, `Echo/${encodeURIComponent(key)}`);
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(`Echo/${key}`);
 
   // A focused row keeps its place until the new steps are requested.
   const top = table(page, "Turns").getByRole("row").nth(1);
   await top.focus();
-  await api.send(`Echo/${key}`, { text: "second" });
+  await api.send(`Echo/${key}`, { type: "hear", text: "second" });
   await expect(button(page, "Show 1 new")).toBeVisible();
   await expect(top).toContainText("first");
   await button(page, "Show 1 new").click();
@@ -139,11 +140,11 @@ test("follows turns, output and logs, and explains other waits", async ({ page, 
 
   await tab(page, "Output");
   await expect(table(page, "Output")).toContainText("second");
-  await api.send(`Echo/${key}`, { text: "third" });
+  await api.send(`Echo/${key}`, { type: "hear", text: "third" });
   await expect(table(page, "Output").getByRole("row")).toHaveText([/Message/, /third/, /second/, /first/]);
   await tab(page, "Logs");
   await expect(table(page, "Logs")).toContainText("heard third");
-  await api.send(`Echo/${key}`, { text: "fourth" });
+  await api.send(`Echo/${key}`, { type: "hear", text: "fourth" });
   await expect(table(page, "Logs").getByRole("row")).toHaveText([/Line/, /fourth/, /third/, /second/, /first/]);
 
   await api.post("/workers/Parent/instances?wait=turn", { key: "p" });

@@ -3,10 +3,8 @@
 import type { Locator, Page } from "@playwright/test";
 import { checkScreen, expect, expectAccessible, instancePath, test } from "./support/index.ts";
 
-const TALLY = `export const Tally = act(async () => {
-  const tally = state({ total: 0 });
-  while (true) tally.total += (await receive()).add;
-});`;
+const TALLY = `export const Tally = act(() => withState(() => ({ total: 0 }), tally => whileLoop(() =>
+  waitFor(() => true, m => modifyState(tally, computeState([m], ({ add }) => ({ total }) => ({ total: total + add })))))));`;
 
 function links(page: Page, worker: string): Locator {
   return page.getByRole("table").getByRole("link", { name: new RegExp(`^${worker}/`) });
@@ -33,7 +31,7 @@ test.describe("with a token for one worker", () => {
     await page.getByRole("button", { name: "Last hour" }).click();
     await page.reload();
     await expect(links(page, "Order")).toHaveText(["Order/19"]);
-    await expect(page.getByRole("row", { name: "Order/19" })).toContainText("order.ts:31 E0301 TypeError");
+    await expect(page.getByRole("row", { name: "Order/19" })).toContainText("order.ts:8 E0301 TypeError");
     await page.getByRole("button", { name: "Copy as command" }).click();
     expect(await page.evaluate(() => navigator.clipboard.readText())).toMatch(
       /^troupe list Order --order newest --status failed --since \S+ --key-prefix 1 --program \w+ --code E0301 /,
@@ -48,7 +46,7 @@ test.describe("with a token for one worker", () => {
     await page.keyboard.press("Enter");
     await choose(page, "Status", "waiting");
     await expect(links(page, "Order")).toHaveText(["Order/37", "Order/17"]);
-    await expect(page.getByRole("row", { name: "Order/17" })).toContainText("payments.charge");
+    await expect(page.getByRole("row", { name: "Order/17" })).toContainText('call(Payments, { type: "charge"');
     await checkScreen(page, "instances");
     await page.getByRole("button", { name: "Act on all matching" }).click();
     await expect(page.getByRole("menuitem", { name: /^Kill.*operate shop/ })).toBeDisabled();

@@ -22,7 +22,7 @@ test("a failed order is found, explained, fixed and completed", async ({ page, f
     await diagnosis.getByRole("list", { name: "Stack" }).getByRole("link").first().click();
     const source = page.getByRole("tabpanel", { name: "Source" });
     await expect(source.getByText("return order.address!.country")).toBeVisible();
-    await expect(source).toContainText("failed at line 31");
+    await expect(source).toContainText("failed at line 8");
   });
 
   await test.step("preview the fix, which changes nothing", async () => {

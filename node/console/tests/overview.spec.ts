@@ -8,7 +8,7 @@ test("the overview leads from counts and failures to their instances", async ({ 
   await expect(totals.getByRole("link", { name: "Failed 8" })).toBeVisible();
   await expect(totals.getByRole("link", { name: `Dead letters ${(await shop.deadLetters()).length}` })).toBeVisible();
   await expect(page.getByRole("table", { name: "Failing services" })).toContainText("card network unavailable");
-  const bug = page.getByRole("table", { name: "Failures" }).getByRole("row").filter({ hasText: "order.ts:31" });
+  const bug = page.getByRole("table", { name: "Failures" }).getByRole("row").filter({ hasText: "order.ts:8" });
   await expect(bug).toContainText("E0301 TypeError");
   await checkScreen(page, "overview");
 
@@ -39,7 +39,7 @@ test("an empty namespace shows the next step", async ({ page, freshNamespace }) 
   const ns = await freshNamespace({ empty: true });
   await page.goto(`/console/ns/${ns.namespace}`);
   await expect(page.getByText(`troupe deploy FILE --namespace ${ns.namespace}`)).toBeVisible();
-  await ns.deploy({ "hello.js": "export const Hello = act(async () => 1);" });
+  await ns.deploy({ "hello.js": 'import { workflow } from "troupe"; export const Hello = workflow(() => 1);' });
   await page.reload();
   await expect(page.getByText("troupe send Hello")).toBeVisible();
   await expect(page.getByText("troupe deploy")).toBeHidden();

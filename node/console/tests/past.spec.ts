@@ -1,6 +1,6 @@
-// The time bar and the Steps tab, for a command tree, an async function and a class.
+// The time bar and the Steps tab, for a command tree, a workflow and an actor.
 
-import { checkScreen, expect, instancePath, type Schemas, shopSource, test } from "./support/index.ts";
+import { checkScreen, expect, instancePath, type Schemas, test } from "./support/index.ts";
 
 test("finds the turn and the message that changed a value of a command tree", async ({ page, freshNamespace }) => {
   const shop = await freshNamespace();
@@ -55,20 +55,30 @@ test("finds the turn and the message that changed a value of a command tree", as
   await expect(page.getByText("points 5 → 4")).toBeVisible();
 });
 
-test("walks through an async function, and follows a value of a class to its cause", async ({
-  page,
-  freshNamespace,
-}) => {
+const PURCHASE = `import { remote, sleep, state, workflow } from "troupe";
+export const Purchase = workflow(async order => {
+  const progress = state({ phase: "new", cents: 0 });
+  await sleep(1);
+  progress.cents = order.quantity * 8900;
+  progress.phase = "reserving";
+  await remote("Stock", "backpack").reserve(order.quantity);
+  progress.phase = "shipping";
+  await sleep("3d");
+}, { labels: ({ phase }) => ({ phase }) });`;
+
+test("walks through a workflow, and follows a value of an actor to its cause", async ({ page, freshNamespace }) => {
   const shop = await freshNamespace();
-  await shop.order("3", "shipping");
+  await shop.deploy({ "purchase.js": PURCHASE });
+  await shop.post("/workers/Purchase/instances", { key: "3", input: { card: "visa-4242", quantity: 2 } });
+  await shop.waitFor("Purchase/3", ({ labels }) => labels?.phase === "shipping");
   // Earlier steps must show the source that they ran, in which the lines have other numbers.
-  const { migrated } = await shop.deploy({ "order.ts": `// Version 2\n\n${shopSource("order.ts")}` }, {});
-  expect(migrated?.find(({ name }) => name === "Order")?.moved).toBe(1);
+  const { migrated } = await shop.deploy({ "purchase.js": `// Version 2\n\n${PURCHASE}` }, {});
+  expect(migrated?.find(({ name }) => name === "Purchase")?.moved).toBe(1);
   await page.goto(`/console/ns/${shop.namespace}/instances/Stock/backpack?tab=steps`);
   await expect(page.getByText("available 1000 → 998")).toBeVisible();
   await page.getByRole("button", { name: "Why available" }).click();
   await expect(page.getByRole("dialog")).toContainText("this.available -= quantity");
-  await page.getByRole("link", { name: "Order/3, turn 2" }).click();
+  await page.getByRole("link", { name: "Purchase/3, turn 2" }).click();
 
   await expect(page.getByText('phase "new" → "reserving"')).toBeVisible();
   await expect(page.getByText("call to Stock/backpack")).toBeVisible();

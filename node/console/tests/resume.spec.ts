@@ -3,15 +3,15 @@
 import type { Locator } from "@playwright/test";
 import { CARDS, checkScreen, expect, test } from "./support/index.ts";
 
-const SCRIPT = `"use edition 2";
-export const Bank = act(class {
+const SCRIPT = `import { actor, remote, workflow } from "troupe";
+export const Bank = actor(class {
   charge(cents) { return { cents }; }
   points() { throw new Error("no loyalty account"); }
 });
-export const Pay = act(async () => {
-  const { gift } = await receive();
-  await call(worker("Bank", "1"), { type: "points", args: [] }).catch(() => 0);
-  const paid = await call(worker("Bank", "1"), { type: "charge", args: [500] });
+export const Pay = workflow(async ({ gift }) => {
+  const bank = remote(Bank, "1");
+  await bank.points().catch(() => 0);
+  const paid = await bank.charge(500);
   if (gift) return paid.card.text;
   return paid.receipt.cents;
 });`;
@@ -21,7 +21,7 @@ test("a failure group selects its own runs, which resume after a fix", async ({ 
   await ns.deploy({ "pay.js": SCRIPT });
   await Promise.all(
     ["a", "b", "gift"].map(async (key) => {
-      await ns.send(`Pay/${key}`, { gift: key === "gift" });
+      await ns.post("/workers/Pay/instances", { key, input: { gift: key === "gift" } });
       await ns.waitFor(`Pay/${key}`, "suspended");
     }),
   );
@@ -55,8 +55,7 @@ test("a failure group selects its own runs, which resume after a fix", async ({ 
   expect((await ns.instance("Pay/gift")).status).toBe("suspended");
 });
 
-const PAYOUT = `"use edition 3";
-import { service, step, workflow } from "troupe";
+const PAYOUT = `import { service, step, workflow } from "troupe";
 const payments = service("Payments");
 export const Payout = workflow(async () => {
   return await step("pay", () => payments.charge({ card: "${CARDS.unavailable}" }), { retry: false });

@@ -2,7 +2,8 @@
 
 import { checkScreen, expect, type Schemas, test } from "./support/index.ts";
 
-const SOURCE = `export const Report = act(async () => "sent", { schedule: "TZ=Europe/Berlin 0 6 * * *" });`;
+const SOURCE = `import { workflow } from "troupe";
+export const Report = workflow(async () => "sent", { schedule: "TZ=Europe/Berlin 0 6 * * *" });`;
 
 test("a schedule is described, paused, resumed, triggered and backfilled", async ({ page, freshNamespace }) => {
   const ns = await freshNamespace({ empty: true });
@@ -32,8 +33,7 @@ test("a schedule is described, paused, resumed, triggered and backfilled", async
   await checkScreen(page, "schedules");
 });
 
-const SUBSCRIPTION = `"use edition 3";
-import { actor, schedule } from "troupe";
+const SUBSCRIPTION = `import { actor, schedule } from "troupe";
 export const Subscription = actor(class {
   cents = 0;
   subscribe(cents) {

@@ -2,10 +2,10 @@
 
 import { checkScreen, expect, test } from "./support/index.ts";
 
-test("calls a handler, and applies a retried request once", async ({ page, freshNamespace }) => {
+test("calls a method, and applies a retried request once", async ({ page, freshNamespace }) => {
   const shop = await freshNamespace();
   await page.goto(`/console/ns/${shop.namespace}/send?worker=Stock&key=mug`);
-  await expect(page.getByRole("combobox", { name: "Handler" })).toBeVisible();
+  await expect(page.getByRole("combobox", { name: "Method" })).toBeVisible();
   await page.getByRole("button", { name: "Use an earlier message" }).click();
   await page.getByRole("menuitem", { name: /restock/ }).click();
   await expect(page.getByRole("textbox", { name: "Arguments" })).toContainText("1000");
@@ -33,11 +33,9 @@ test("calls a handler, and applies a retried request once", async ({ page, fresh
 test("starts a run, and shows dropped and failed messages as errors", async ({ page, freshNamespace }) => {
   const api = await freshNamespace({ empty: true });
   await api.deploy({
-    "gate.js": `export const Gate = act(async (self, { config }) => {
-      state({ config });
-      await receive(m => m.open, { others: "drop" });
-      throw new Error("jammed");
-    });`,
+    "gate.js": `export const Gate = act((self, { config }) =>
+      withState(computeState([config], config => () => ({ config })), () =>
+        waitFor(m => m.open, m => send(self, readState(m, () => { throw new Error("jammed"); })), { others: "drop" })));`,
   });
   const send = async (message: string): Promise<void> => {
     await page.getByRole("textbox", { name: "Message" }).fill(message);

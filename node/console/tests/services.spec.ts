@@ -4,7 +4,7 @@ import { checkScreen, expect, test } from "./support/index.ts";
 
 test("a failing service leads to the instance that waits for it", async ({ page, freshNamespace }) => {
   const ns = await freshNamespace();
-  await ns.deploy({ "label.js": "export const Label = act(async () => call(Printer, await receive()));" });
+  await ns.deploy({ "label.js": "export const Label = act(() => waitFor(() => true, m => call(Printer, m)));" });
   await Promise.all([ns.order("17", "stuck"), ns.send("Label/a", { text: "<b>fragile</b>" })]);
 
   await page.goto(`/console/ns/${ns.namespace}/services`);

@@ -1,40 +1,39 @@
 // The words for a worker and its parts, which depend on how it is written.
 import type { Schemas } from "../api/client";
 
-type Edition = number | null | undefined;
+type Model = Schemas["WorkerModel"] | null | undefined;
 
-const LEGACY_KINDS = { tree: "command tree", async: "async function", class: "class", reactive: "reactive function" };
+const MODEL_NAMES = { workflow: "workflow", actor: "actor", tree: "command tree", reactive: "reactive function" };
 
-/** Returns whether the workers of an edition are workflows and actors. A command tree has no edition. */
-export function hasWorkflows(edition: Edition): boolean {
-  return (edition ?? 0) >= 3;
+export function isWorkflowOrActor(model: Model): model is "workflow" | "actor" {
+  return model === "workflow" || model === "actor";
 }
 
 /** Returns the kind of a worker, in the words of `troupe list --deployed`. */
-export function workerKind({ reactive, daemon, keyed, edition }: Schemas["WorkerView"]): string {
+export function workerKind({ reactive, daemon, keyed, model }: Schemas["WorkerView"]): string {
   if (reactive) return "reactive function";
-  if (hasWorkflows(edition)) return daemon ? "actor" : "workflow";
+  if (isWorkflowOrActor(model)) return model;
   if (daemon) return keyed ? "daemon, by key" : "daemon";
   return keyed ? "by key" : "ephemeral";
 }
 
 /** Returns how one version of a worker is written. */
-export function versionKind({ kind, options, edition }: Schemas["VersionDetails"]): string {
-  if (!hasWorkflows(edition)) return LEGACY_KINDS[kind];
-  return "daemon" in options ? "actor" : "workflow";
+export function versionKind({ kind, model }: Schemas["VersionDetails"]): string {
+  if (model && model !== "stored-async") return MODEL_NAMES[model];
+  return kind === "class" ? "stored class" : "stored async function";
 }
 
 /** Returns the word for a member of a class that a message calls. */
-export function handlerTerm(edition: Edition): "Method" | "Handler" {
-  return hasWorkflows(edition) ? "Method" : "Handler";
+export function handlerTerm(model: Model): "Method" | "Handler" {
+  return isWorkflowOrActor(model) ? "Method" : "Handler";
 }
 
 /** Returns the word for the value with which a run starts. Most workers that are started with one are workflows. */
 export function inputTerm(version: Schemas["VersionDetails"] | undefined): "Input" | "Config" {
-  return !version || versionKind(version) === "workflow" ? "Input" : "Config";
+  return !version || version.model === "workflow" ? "Input" : "Config";
 }
 
 /** Returns the word for the data of an instance. */
-export function stateTerm({ edition, is_class }: Schemas["InstanceView"]): "Fields" | "State" {
-  return is_class && hasWorkflows(edition) ? "Fields" : "State";
+export function stateTerm({ model, is_class }: Schemas["InstanceView"]): "Fields" | "State" {
+  return is_class && isWorkflowOrActor(model) ? "Fields" : "State";
 }

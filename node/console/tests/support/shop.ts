@@ -1,4 +1,4 @@
-// Deploys `examples/legacy/shop` to a namespace, and fills it with orders in every status.
+// Deploys the workers in `shop` to a namespace, and fills it with orders in every status.
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
@@ -41,8 +41,9 @@ function pick<T>(values: readonly T[], index: number): T {
   return values[index % values.length] as T;
 }
 
-export function shopSource(file: "order.ts" | "stock.ts" | "account.ts" | "report.ts"): string {
-  return readFileSync(path.join(REPOSITORY, "examples/legacy/shop", file), "utf8");
+export function shopSource(file: "order.ts" | "stock.ts" | "supplier.ts" | "account.ts" | "report.ts"): string {
+  const directory = file === "report.ts" ? "examples/shop" : "node/console/tests/support/shop";
+  return readFileSync(path.join(REPOSITORY, directory, file), "utf8");
 }
 
 /** Returns `order.ts` with one passage replaced. */
@@ -85,7 +86,9 @@ export function placeMessage(id: string, scenario: Scenario): Record<string, unk
 export class Shop extends Api {
   /** Deploys the shop, and stocks every SKU except `poster`. */
   async open(orderSource: string = shopSource("order.ts")): Promise<void> {
-    const others = (["stock.ts", "account.ts", "report.ts"] as const).map((file) => [file, shopSource(file)] as const);
+    const others = (["stock.ts", "supplier.ts", "account.ts", "report.ts"] as const).map(
+      (file) => [file, shopSource(file)] as const,
+    );
     await this.deploy({ "order.ts": orderSource, ...Object.fromEntries(others) });
     await Promise.all(Object.keys(PRICES).map((sku) => this.send(`Stock/${sku}`, { type: "restock", args: [1000] })));
   }

@@ -141,7 +141,7 @@ export default function NewDeployScreen(): ReactNode {
       </Page>
     );
   }
-  // Without its manifest, the script would lose its edition.
+  // Without its manifest, the script would lose its variables and webhooks.
   const files = [...(data?.files ?? []), ...(data?.manifest ? [data.manifest] : [])];
   return <Steps key={data?.program} initial={{ files, entries: data ? [data.file] : [] }} />;
 }

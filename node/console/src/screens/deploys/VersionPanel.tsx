@@ -13,7 +13,7 @@ import { Section } from "../../components/Section";
 import { formatTime } from "../../lib/format";
 import { useGo, useUrlState } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
-import { handlerTerm, hasWorkflows, versionKind } from "../../lib/terms";
+import { handlerTerm, versionKind } from "../../lib/terms";
 import { useTimeZone } from "../../lib/time";
 import classes from "./deploys.module.css";
 import { findFile } from "./plan";
@@ -37,10 +37,10 @@ function Names({ names }: { names: string[] }): ReactNode {
 }
 
 function Interface({ details }: { details: Details }): ReactNode {
-  const { kind, edition, handlers } = details;
+  const { kind, model, handlers } = details;
   const options = Object.entries(details.options)
     // `actor` implies this option; its script does not state it.
-    .filter(([name]) => name !== "daemon" || !hasWorkflows(edition))
+    .filter(([name]) => name !== "daemon" || model !== "actor")
     .map(([name, value]) => `${name}: ${value}`);
   return (
     <Box p="md">
@@ -49,7 +49,7 @@ function Interface({ details }: { details: Details }): ReactNode {
         items={[
           { label: "Written as", value: versionKind(details) },
           { label: "Options", value: <Names names={options} /> },
-          kind === "class" && { label: `${handlerTerm(edition)}s`, value: <Names names={handlers} /> },
+          kind === "class" && { label: `${handlerTerm(model)}s`, value: <Names names={handlers} /> },
           { label: "Queries", value: <Names names={details.queries} /> },
         ]}
       />

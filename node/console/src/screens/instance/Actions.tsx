@@ -13,7 +13,6 @@ import { RouterLink, TraceLink } from "../../components/links";
 import { newIdempotencyKey } from "../../lib/browser";
 import { troupe } from "../../lib/command";
 import { paths } from "../../lib/paths";
-import { hasWorkflows } from "../../lib/terms";
 import { usePastStep } from "../past";
 import { SendDialog } from "../send/SendDialog";
 import { Consequences, type Ending } from "./Consequences";
@@ -78,8 +77,8 @@ function useEnding(instance: Instance, ending: Ending, disabledReason: string | 
   };
 }
 
-function isFailedWorkflow({ status, edition }: Instance): boolean {
-  return status === "failed" && hasWorkflows(edition);
+function isFailedWorkflow({ status, model }: Instance): boolean {
+  return status === "failed" && model === "workflow";
 }
 
 /** Returns why a resume would not continue a paused, suspended or failed run. */

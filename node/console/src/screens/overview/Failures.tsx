@@ -3,8 +3,7 @@ import { Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { CircleCheck } from "lucide-react";
 import type { ReactElement } from "react";
-import { api, type Schemas } from "../../api/client";
-import { POLL_MS } from "../../api/queries";
+import type { Schemas } from "../../api/client";
 import { type Column, DataTable } from "../../components/DataTable";
 import { EmptyState } from "../../components/EmptyState";
 import { AppLink, InstanceLink } from "../../components/links";
@@ -18,6 +17,7 @@ import { handlerTerm } from "../../lib/terms";
 import { ErrorLine } from "../instances/ErrorLine";
 import { IndexingNotice } from "../instances/IndexingNotice";
 import { deployedWorkerQuery } from "../send/program";
+import { problemsQuery } from "./problems";
 
 type Problem = Schemas["ProblemGroup"];
 
@@ -44,7 +44,7 @@ function Cause({ problem }: { problem: Problem }): ReactElement {
 function Status({ problem: { worker, status } }: { problem: Problem }): ReactElement {
   const isHandler = status === "handler-failed";
   const deployed = useQuery({ ...deployedWorkerQuery(worker), enabled: isHandler }).data;
-  const label = isHandler && deployed ? `${handlerTerm(deployed.edition).toLowerCase()} failed` : undefined;
+  const label = isHandler && deployed ? `${handlerTerm(deployed.model).toLowerCase()} failed` : undefined;
   return <StatusBadge status={status} label={label} />;
 }
 
@@ -69,11 +69,7 @@ const COLUMNS: Column<Problem>[] = [
 ];
 
 export function Failures(): ReactElement {
-  const query = useQuery({
-    queryKey: ["overview", "problems"],
-    queryFn: ({ signal }) => api.GET("/v1/problems", { signal }),
-    refetchInterval: POLL_MS,
-  });
+  const query = useQuery(problemsQuery);
   return (
     <QueryState query={query} rows={3}>
       {({ problems, indexing, is_more }) => (

@@ -12,6 +12,7 @@ import { FailingServices } from "./FailingServices";
 import { Failures } from "./Failures";
 import { FirstRun } from "./FirstRun";
 import { Totals } from "./Totals";
+import { UnsafeWorkers } from "./UnsafeWorkers";
 import { WorkerCounts } from "./WorkerCounts";
 
 function Dashboard({ workers }: { workers: Schemas["CountView"][] }): ReactElement {
@@ -46,6 +47,7 @@ export default function OverviewScreen(): ReactElement {
   const counts = useCounts();
   return (
     <Page title="Overview">
+      <UnsafeWorkers />
       <QueryState query={counts} rows={8}>
         {({ workers }) => (countOf(workers) > 0 ? <Dashboard workers={workers} /> : <WithoutInstances />)}
       </QueryState>

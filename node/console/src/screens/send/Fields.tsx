@@ -76,7 +76,7 @@ export function BodyFields({
 }: FieldProps & { version?: Schemas["VersionDetails"]; onSubmit: () => void }): ReactNode {
   const { mode } = draft;
   const handlers = version?.handlers ?? [];
-  const term = handlerTerm(version?.edition);
+  const term = handlerTerm(version?.model);
   const editor = (
     field: "message" | "args" | "config",
   ): { value: string; onChange: (text: string) => void; onSubmit: () => void } => ({

@@ -37,7 +37,7 @@ export function draftProblem(
 ): string | undefined {
   if (!worker) return "Choose a worker.";
   if (mode === "handler") {
-    if (!handler) return `Choose a ${handlerTerm(version?.edition).toLowerCase()}.`;
+    if (!handler) return `Choose a ${handlerTerm(version?.model).toLowerCase()}.`;
     return args.trim() && !Array.isArray(parseJson(args).value) ? "The arguments must be a JSON array." : undefined;
   }
   if (mode === "message" && !message.trim()) return "Enter a message.";

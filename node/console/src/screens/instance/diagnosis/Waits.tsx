@@ -24,7 +24,7 @@ function WaitTitle({ text, instance }: { text: string; instance: Instance }): Re
 export function Waits({ instance }: { instance: Instance }): ReactNode {
   const { waits = [], stacks = [] } = instance;
   const blocks = waits.map(({ waits_for, at, until_ms }, index) => {
-    // An async worker has one stack for each wait, in the same order. A command tree has none.
+    // A workflow or actor has one stack for each wait, in the same order. A command tree has none.
     const stack = stacks[index];
     const frames = stack?.frames.map((frame) => ({ ...frame.at, function: frame.function })) ?? (at ? [at] : []);
     const aside = (

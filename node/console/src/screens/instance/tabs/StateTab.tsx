@@ -8,7 +8,7 @@ import { JsonView } from "../../../components/JsonView";
 import { Section } from "../../../components/Section";
 import { troupe } from "../../../lib/command";
 import { formatBytes, formatCount } from "../../../lib/format";
-import { hasWorkflows, stateTerm } from "../../../lib/terms";
+import { isWorkflowOrActor, stateTerm } from "../../../lib/terms";
 import { PastState, StateValues, usePastStep } from "../../past";
 import { useProgram } from "../../send/program";
 import { addressOf, type Instance, type ScopeProps } from "../model";
@@ -16,7 +16,8 @@ import { Queries } from "./Queries";
 import { Schedules, schedulesIn } from "./Schedules";
 
 function StateHint({ instance }: { instance: Instance }): ReactNode {
-  if (hasWorkflows(instance.edition)) return "The fields of an actor, or of a workflow that is a class, appear here.";
+  if (isWorkflowOrActor(instance.model))
+    return "The fields of an actor, or of a workflow that is a class, appear here.";
   return (
     <>
       A script shows its state here with <code className="mono">state()</code> or{" "}
@@ -28,7 +29,7 @@ function StateHint({ instance }: { instance: Instance }): ReactNode {
 function Values({ instance }: { instance: Instance }): ReactNode {
   const { state, result, computed, remarks = [] } = instance;
   const found = state.map((value, index) => schedulesIn(instance.state_names?.[index], value));
-  const schedulesAt = hasWorkflows(instance.edition) ? found.findIndex(Boolean) : -1;
+  const schedulesAt = isWorkflowOrActor(instance.model) ? found.findIndex(Boolean) : -1;
   const schedules = found[schedulesAt];
   const values: { title: string; value: unknown }[] = [];
   if (result !== undefined) values.push({ title: "Result", value: result });

@@ -118,7 +118,7 @@ export function stepColumns(
   onToggle: (oldest: number) => void,
 ): Column<StepRow>[] {
   const digits = String(instance.step).length;
-  const handler = handlerTerm(instance.edition);
+  const handler = handlerTerm(instance.model);
   return [
     { id: "step", header: "Turn", width: 32 + 17 * digits, cell: stepNumbers },
     {
