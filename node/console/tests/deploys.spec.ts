@@ -5,31 +5,28 @@ import path from "node:path";
 import type { Locator, Page } from "@playwright/test";
 import { checkScreen, expect, type Schemas, test } from "./support/index.ts";
 
+const COUNTING = `const counting = tally => whileLoop(() => waitFor(m => m.type === "add", m =>
+  modifyState(tally, computeState([m], ({ args }) => ({ count }) => ({ count: count + args[0] })))));`;
+
 const FIRST = `export const Ticket = act((self, { complete }) => sequence([
   waitFor(m => m.type === "open"),
   waitFor(m => m.type === "close"),
   complete("closed"),
 ]));
-export const Tally = actor(class {
-  count = 0;
-  note = "<b>old</b>";
-  add(n) { this.count += n; }
-});
-import { actor } from "troupe";
+${COUNTING}
+export const Tally = act(() => withState(() => ({ count: 0 }), tally =>
+  withState(() => "<b>old</b>", () => counting(tally), { as: "note" }), { as: "tally" }));
 `;
 
-/** The second wait is replaced with two others, and the field `note` is gone. */
+/** A third wait is added, and the state `note` is gone. */
 const SECOND = `export const Ticket = act((self, { complete }) => sequence([
   waitFor(m => m.type === "open"),
-  waitFor(m => m.kind === "review"),
+  waitFor(m => m.type === "close"),
   waitFor(m => m.kind === "resolve"),
   complete("resolved"),
 ]));
-export const Tally = actor(class {
-  count = 0;
-  add(n) { this.count += n; }
-});
-import { actor } from "troupe";
+${COUNTING}
+export const Tally = act(() => withState(() => ({ count: 0 }), counting, { as: "tally" }));
 `;
 
 const button = (scope: Page | Locator, name: string): Locator => scope.getByRole("button", { name, exact: true });

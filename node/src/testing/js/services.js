@@ -43,7 +43,7 @@ export function handlerOf(mock) {
     if (typeof mock[name] !== "function" || mock[name] === Object.prototype[name]) {
       throw new TypeError(`the mock of ${to} has no method for ${show(request)}; add one that is named after the request's \`type\``);
     }
-    // As in a class worker, a method that returns nothing replies with `null`.
+    // As in an actor, a method that returns nothing replies with `null`.
     return (Array.isArray(request.args) ? mock[name](...request.args) : mock[name](request)) ?? null;
   };
 }

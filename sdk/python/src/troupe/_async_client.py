@@ -146,7 +146,7 @@ class AsyncWorker:
 
     @property
     def handlers(self) -> Handlers[AsyncHandler]:
-        """The methods of a class worker: `handlers.deposit(5)`. Keyword arguments are the options of `call`."""
+        """The methods of an actor or workflow: `handlers.deposit(5)`. Keyword arguments are the options of `call`."""
         return Handlers(self.call, self.submit)
 
     def stub(self, interface: Callable[..., H]) -> H:
@@ -228,7 +228,7 @@ class AsyncWorker:
     async def query(
         self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
     ) -> T:
-        """Returns the value of a query or of a class worker's getter."""
+        """Returns the value of a query or of a getter."""
         return cast(T, await self._run(self._operations.query(self._address, name, args, result_type, timeout)))
 
     def watch(

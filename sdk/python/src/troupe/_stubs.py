@@ -1,4 +1,4 @@
-"""Objects whose methods call the handlers of a class worker."""
+"""Objects whose methods call the methods of an actor or workflow."""
 
 import inspect
 from collections.abc import Callable
