@@ -69,7 +69,6 @@ export interface Wire {
     children?: string[];
     computed?: Wire["ReactiveView"] | null;
     deadlock?: string | null;
-    edition?: number | null;
     ended_ms?: number | null;
     error?: Wire["ErrorView"] | null;
     history_first: number;
@@ -81,6 +80,7 @@ export interface Wire {
     };
     labels_error?: string | null;
     mailbox: number;
+    model?: Wire["WorkerModel"] | null;
     name: string;
     node?: string | null;
     parent?: string | null;
@@ -97,6 +97,7 @@ export interface Wire {
     state_names?: (string | null)[];
     status: string;
     step: number;
+    survives_cancel?: boolean;
     undoes?: boolean;
     undos?: string[];
     unresolved?: Wire["UnresolvedView"][];
@@ -226,4 +227,6 @@ export interface Wire {
     expires_at_ms: number;
     token: string;
   };
+  /** @enum {string} */
+  WorkerModel: "workflow" | "actor" | "tree" | "reactive" | "stored-async";
 }
