@@ -71,7 +71,7 @@ class Workload(Protocol):
 
 
 class Adds:
-    script, operations = "counter.js", 1
+    script, operations = "trees/counter.js", 1
 
     def prepare(self, client: Client, instance: int) -> None:
         self.request(client, instance)
@@ -83,7 +83,7 @@ class Adds:
 
 
 class ActorAdds(Adds):
-    script = "edition_3/counter.js"
+    script = "workflows/counter.js"
 
     def request(self, client: Client, number: int) -> None:
         path = f"/workers/Counter/instances/{number % INSTANCES}/messages"
@@ -92,7 +92,7 @@ class ActorAdds(Adds):
 
 
 class Workflows:
-    script, operations = "workflow.js", 1
+    script, operations = "trees/workflow.js", 1
 
     def prepare(self, client: Client, instance: int) -> None:
         self.request(client, instance)
@@ -123,7 +123,7 @@ class Steps:
 
 
 class Hops:
-    script, operations = "ring.js", 10
+    script, operations = "trees/ring.js", 10
 
     def prepare(self, client: Client, instance: int) -> None:
         config = {"next": {"$address": f"Ring/{(instance + 1) % INSTANCES}"}}
@@ -134,7 +134,7 @@ class Hops:
 
 
 class ActorHops:
-    script = "edition_3/ring.js"
+    script = "workflows/ring.js"
     operations = 10
 
     def prepare(self, client: Client, instance: int) -> None:
