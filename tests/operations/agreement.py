@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs workflows, actors and command trees with every tool, and compares the results.
+"""Runs workflows and actors, and the command trees beside them, with every tool, and compares the results.
 
 The cases are those of tests/model/agreement.md and tests/lang. The reference is `troupe run`, which must give a case's
 `outcome` if it has one. A node, `troupe test` and a fork without changes must give the same status, result, error code
@@ -58,8 +58,8 @@ class Case:
         return dict(line.split(" ", 1) for line in self.blocks.get("run", "").splitlines())
 
     @property
-    def has_only_trees(self) -> bool:
-        return not re.search(r"= (workflow|actor)\(", self.files[self.entry])
+    def has_async_workers(self) -> bool:
+        return bool(re.search(r"= (workflow|actor)\(", self.files[self.entry]))
 
     @property
     def kinds(self) -> dict[str, str]:
@@ -94,9 +94,9 @@ def cases(pages: Iterable[Path]) -> Iterator[Case]:
                 case.files[case.entry] = body
             else:
                 case.blocks[language] = body
-                is_run = language in ("output", "outcome") and case.kinds
+                is_async = language in ("output", "outcome") and case.has_async_workers
                 # Only a node can lower a limit, so the tools cannot be compared on the cases that do.
-                if is_run and "--limits" not in case.blocks.get("run", ""):
+                if is_async and "--limits" not in case.blocks.get("run", ""):
                     yield case
 
 
@@ -208,13 +208,12 @@ def test(testbed: Testbed) -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--troupe", type=Path, required=True)
     parser.add_argument("--only", default="", help="a part of the titles of the cases to run")
-    parser.add_argument("--trees", action="store_true", help="also run the cases that have only command trees")
     parser.add_argument("pages", type=Path, nargs="*", default=PAGES, help="the files of the cases (default: all)")
     options = parser.parse_args()
     tools, problems = Tools(testbed, options.troupe.resolve()), []
     counts: Counter[str] = Counter()
     for number, case in enumerate(cases(options.pages)):
-        if options.only not in case.title or (case.has_only_trees and not options.trees):
+        if options.only not in case.title:
             continue
         expected, different = compare(tools, case, tools.write(case, f"c{number}"), counts)
         if expected is None:
