@@ -1,6 +1,6 @@
 // The workers of the suite. The service `Work` is service.mjs or service.py.
 
-import { actor, emit, service, workflow } from "troupe";
+import { actor, service, workflow } from "troupe";
 
 /** Five steps that each append their number to `digits`. `run` differs if the function is ever started twice. */
 export const Order = workflow(async () => {
@@ -10,11 +10,13 @@ export const Order = workflow(async () => {
   return { run, digits };
 });
 
-/** Relays the chunks of the handler `input.handler` to its output. */
-export const Relay = workflow(async input => {
-  const work = service("Work", { progress: emit });
-  return work[input.handler](input.count);
-});
+/** Relays the chunks of the handler `config.handler` to its output. */
+export const Relay = act((_self, { config, outbox, complete, fail }) => call(
+  worker("Work"),
+  readState(config, ({ handler, count }) => ({ type: handler, args: [count] })),
+  complete,
+  { progress: report => send(outbox, report), otherwise: fail },
+));
 
 /** Counts the chunks of a flood, and keeps none. */
 export const Sink = workflow(async input => {
