@@ -76,14 +76,22 @@ fn location(step: &Step, line: &str) -> String {
     format!("{} at step {}{line}", step.of, step.step)
 }
 
+/// Leaves out the records that keyed steps store, whose form depends on the runtime and not on the script.
+fn of_script(sent: &[Sent]) -> Vec<&Sent> {
+    let is_record = |sent: &Sent| sent.kind == "send" && sent.to == vm::reserved::STORED_RESULTS;
+    sent.iter().filter(|sent| !is_record(sent)).collect()
+}
+
 fn sent_difference(step: &Step, now: &[Sent]) -> Option<Difference> {
     let same = |one: &Sent, other: &Sent| {
         let body = |sent: &Sent| sent.message.data().map(|it| super::value::comparable(&it));
         (&one.kind, &one.to) == (&other.kind, &other.to)
             && (one.message == other.message || one.to == "Http" && body(one) == body(other))
     };
-    for at in 0..now.len().max(step.sent.len()) {
-        let (recorded, now) = (step.sent.get(at), now.get(at));
+    let all_recorded = of_script(&step.sent);
+    let all_now = of_script(now);
+    for at in 0..all_now.len().max(all_recorded.len()) {
+        let (recorded, now) = (all_recorded.get(at).copied(), all_now.get(at).copied());
         let (description, line) = match (recorded, now) {
             (Some(recorded), Some(now)) if same(recorded, now) => continue,
             (Some(recorded), Some(now))
