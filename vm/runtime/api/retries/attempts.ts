@@ -38,11 +38,19 @@ function continueRepetition({ step }: Request): void {
   if (step.repetition?.resumes === resumes) scheduler("repeatStep", step.repetition.retry);
 }
 
+/** The shard counts the streams of one call, but each resend is another call. */
+function withAttempt(request: Request, report: Batch): object {
+  if (report?.type !== "chunks") return report;
+  if (report.offset === 0) request.streams = (request.streams ?? 0) + 1;
+  return request.streams! > 1 ? { ...report, attempt: request.streams } : report;
+}
+
 function receivePart(request: Request, part: unknown): void {
   const { state } = request;
   if (state.is !== "open") return;
   continueRepetition(request);
   if (request.type === "http") recordPart((state.parts ??= { all: [], bytes: 0 }), part as Batch);
+  if (request.type === "service") part = withAttempt(request, part as Batch);
   if (!state.isRecalled) request.listener?.outgoing.options.progress?.(part);
 }
 

@@ -159,6 +159,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   /** The value of the idempotency header with which it was first sent. */
   firstKey?: unknown;
   sends: number;
+  /** How often its service has begun to stream. */
+  streams?: number;
   /** Its failed attempts since the last resume or try. */
   failures: number;
   /** The last try that has made it. */
