@@ -156,6 +156,8 @@ def compat_long(context: Context) -> None:
     for commit in ("531bb650", "cb662db7"):
         options = ("--only=data", "--released", output_of("tests/released/binary.sh", commit))
         context.run_alone(released_check(f"libraries of {commit}", context.troupe(), *options))
+    upgrade = ["python3", "tests/retries/upgrade.py", output_of("tests/released/binary.sh"), str(context.troupe())]
+    context.run_alone(Check("decisions about stored steps", upgrade, proof=r"(?m)^OK"))
 
 
 def sdk(context: Context, is_long: bool = False) -> None:
