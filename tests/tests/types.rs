@@ -27,7 +27,6 @@ fn valid_scripts_compile_and_mistakes_do_not() {
     let tsc = typescript();
     // An undetected mistake leaves an unused `@ts-expect-error`, which is also an error.
     assert_eq!(type_errors(&tsc, "tests/types"), "");
-    assert_eq!(type_errors(&tsc, "tests/types/edition-2"), "");
     assert_eq!(type_errors(&tsc, "tests/types/own-process"), "");
 }
 
@@ -73,7 +72,7 @@ fn new_projects_pass_type_checking() {
 /// Scripts that TypeScript accepts must also pass Troupe's compiler.
 #[test]
 fn typed_scripts_compile() {
-    for name in ["async.ts", "commands.ts", "reactive.ts"] {
+    for name in ["calls.ts", "commands.ts", "mixed.ts", "reactive.ts"] {
         let text = std::fs::read_to_string(repository().join("tests/types").join(name)).unwrap();
         let source = vm::Source::new(name, text);
         let errors = compiler::compile(&source, &vm::BuildLimits::default())

@@ -169,7 +169,8 @@ fn evaluate(machine: &mut Machine<'_>, at: usize) -> Result<String, Trap> {
 
 /// Compiles the worker `Run`, whose configuration selects one of the programs.
 pub(crate) fn workers(programs: &[String]) -> Result<Compiled, Vec<Diagnostic>> {
-    let worker = "export const Run = act(async (self, { config }) => {
+    let worker = "import { sleep, workflow } from 'troupe';
+    export const Run = workflow(async config => {
         start(programs[config]);
         await sleep('1h');
         return log.join(' ');

@@ -89,7 +89,8 @@ fn expression_workers(texts: &[String]) -> Option<Program> {
         .collect();
     let text = format!(
         "{PRELUDE}const programs = [{functions}];
-        export const Run = act(async (self, {{ config }}) => {{
+        import {{ sleep, workflow }} from 'troupe';
+        export const Run = workflow(async config => {{
           let value;
           const shown = run(() => value = programs[config]());
           await sleep(1);

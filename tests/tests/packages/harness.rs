@@ -54,10 +54,11 @@ pub(crate) fn in_node(directory: &Path, sample: &str) -> Vec<String> {
 
 /// Compiles a worker that sends the same three results, and sleeps after each.
 pub(crate) fn compile(directory: &Path, sample: &str) -> Program {
-    let driver = "export const User = act(async (self, { outbox }) => {
+    let driver = "import * as troupe from 'troupe';
+    export const User = troupe.workflow(async () => {
         for (const round of [0, 1, 2]) {
-            send(outbox, JSON.stringify(await use(round)));
-            await sleep(1);
+            troupe.emit(JSON.stringify(await use(round)));
+            await troupe.sleep(1);
         }
     })";
     let script = format!("{sample}\n{driver}");

@@ -7,9 +7,7 @@ use crate::measure::medians;
 use crate::memory::allocations;
 use crate::quickjs::QuickJs;
 use crate::table::{Table, count};
-use crate::workers::{
-    ACTOR_COUNTER, ASYNC_COUNTER, CLASS_COUNTER, COUNTER, Runner, Script, WORKFLOW_COUNTER,
-};
+use crate::workers::{ACTOR_COUNTER, COUNTER, Runner, Script, WORKFLOW_COUNTER};
 
 static TREE_MAP: Script = Script {
     name: "Prices",
@@ -21,7 +19,8 @@ static TREE_MAP: Script = Script {
 };
 
 static CLASS_MAP: Script = Script {
-    text: "export const Prices = act(class {
+    text: "import { actor } from 'troupe'
+           export const Prices = actor(class {
              prices = new Map(Array.from({ length: 10000 }, (_, i) => ['k' + i, i]))
              set(key, value) { this.prices.set(key, value) }
            })",
@@ -30,11 +29,9 @@ static CLASS_MAP: Script = Script {
 
 pub(crate) fn print() {
     let columns = ["turn", "ns", "tree ns", "ratio", "allocations"];
-    let mut table = Table::new("Async and class workers, against command trees", &columns);
+    let mut table = Table::new("Workflows and actors, against command trees", &columns);
     compare(&mut table, "actor counter", &ACTOR_COUNTER, &COUNTER);
     compare(&mut table, "workflow counter", &WORKFLOW_COUNTER, &COUNTER);
-    compare(&mut table, "class counter", &CLASS_COUNTER, &COUNTER);
-    compare(&mut table, "async counter", &ASYNC_COUNTER, &COUNTER);
     compare(
         &mut table,
         "set one of 10,000 `Map` entries",
@@ -71,9 +68,9 @@ fn compare(table: &mut Table, name: &str, script: &'static Script, tree: &'stati
     ]);
 }
 
-/// Shows that a loop's cost does not depend on the number of rounds that it has run.
+/// Shows that a workflow's cost does not depend on the number of messages that it has handled.
 fn age() {
-    let runner = Runner::new(&ASYNC_COUNTER);
+    let runner = Runner::new(&WORKFLOW_COUNTER);
     let rounds = [10, 1_000_000];
     let workers = rounds.map(|rounds| {
         let mut worker = runner.worker("a");
@@ -85,7 +82,7 @@ fn age() {
     });
     let took = medians(&mut [&mut young, &mut old]);
     let mut table = Table::new(
-        "The async counter by age",
+        "The workflow counter by age",
         &["rounds", "bytes stored", "ns to copy and turn"],
     );
     for ((rounds, worker), took) in rounds.iter().zip(&workers).zip(took) {
@@ -103,15 +100,16 @@ fn functions() {
     const CALLS: u64 = 64;
     let columns = ["function", "ours ns", "QuickJS ns", "speedup"];
     let mut table = Table::new(
-        "Functions in a class worker, against QuickJS (quickjs-ng)",
+        "Functions in an actor, against QuickJS (quickjs-ng)",
         &columns,
     );
     let quickjs = QuickJs::new();
     let mut logarithms = 0.0;
     for (name, source) in FUNCTIONS {
         let text = format!(
-            "const f = {source}
-             export const Caller = act(class {{ m = {ARGUMENT}; call(times) {{ while (times-- > 0) f(this.m) }} }})"
+            "import {{ actor }} from 'troupe'
+             const f = {source}
+             export const Caller = actor(class {{ m = {ARGUMENT}; call(times) {{ while (times-- > 0) f(this.m) }} }})"
         );
         let mut runner = Runner::new(Box::leak(Box::new(Script {
             name: "Caller",

@@ -6,10 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use mimalloc::MiMalloc;
 
 use crate::table::{Table, count};
-use crate::workers::{
-    ACCOUNT, ACTOR_COUNTER, ASYNC_COUNTER, CLASS_COUNTER, COUNTER, Runner, TRANSFER,
-    WORKFLOW_COUNTER,
-};
+use crate::workers::{ACCOUNT, ACTOR_COUNTER, COUNTER, Runner, TRANSFER, WORKFLOW_COUNTER};
 
 static LIVE_BYTES: AtomicU64 = AtomicU64::new(0);
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
@@ -65,8 +62,6 @@ pub(crate) fn print() {
         ("actor counter", &ACTOR_COUNTER),
         ("workflow counter", &WORKFLOW_COUNTER),
         ("counter", &COUNTER),
-        ("class counter", &CLASS_COUNTER),
-        ("async counter", &ASYNC_COUNTER),
         ("account", &ACCOUNT),
         ("transfer", &TRANSFER),
     ] {

@@ -23,17 +23,12 @@ pub(crate) static COUNTER: Script = Script {
     message: r#"{"type":"ADD","amount":1}"#,
 };
 
-pub(crate) static CLASS_COUNTER: Script = Script {
-    name: "Counter",
-    text: "export const Counter = act(class { total = 0; add(amount) { return this.total += amount } })",
-    config: "null",
-    message: r#"{"type":"add","args":[1]}"#,
-};
-
 pub(crate) static ACTOR_COUNTER: Script = Script {
+    name: "Counter",
     text: "import { actor } from 'troupe'
            export const Counter = actor(class { total = 0; add(amount) { return this.total += amount } })",
-    ..CLASS_COUNTER
+    config: "null",
+    message: r#"{"type":"add","args":[1]}"#,
 };
 
 /// A workflow whose `run` checks its condition after each message.
@@ -44,17 +39,7 @@ pub(crate) static WORKFLOW_COUNTER: Script = Script {
              async run() { await until(() => this.total < 0) }
              add(amount) { return this.total += amount }
            })",
-    ..CLASS_COUNTER
-};
-
-pub(crate) static ASYNC_COUNTER: Script = Script {
-    name: "Counter",
-    text: "export const Counter = act(async () => {
-             const count = state({ total: 0 })
-             for (;;) count.total += (await receive(m => m.type === 'ADD')).amount
-           })",
-    config: "null",
-    message: r#"{"type":"ADD","amount":1}"#,
+    ..ACTOR_COUNTER
 };
 
 /// An account with realistic state: limits, an owner, recent entries and holds.

@@ -338,7 +338,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    fn is_in_tree_scope(&self) -> bool {
+    pub(super) fn is_in_tree_scope(&self) -> bool {
         match self.file.tree_scope {
             TreeScope::Nowhere => false,
             TreeScope::OutsideAsyncCode => {

@@ -2,11 +2,11 @@
 //! run turns.
 //!
 //! `tests/stored` has the script, and its program and snapshots as the first release of their formats wrote them.
-//! `TROUPE_UPDATE_CASES=1` rewrites these, which is allowed only while the formats are unreleased.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use vm::Limits;
 use vm::builtins::standard::NATIVES;
 use vm::data::value::HeapId;
 use vm::data::{Address, Data};
@@ -14,7 +14,6 @@ use vm::image::{Base, Class, Flags, HeapNode, Image, Slot};
 use vm::program::Program;
 use vm::turn::{Effect, Input, Outcome, turn};
 use vm::worker::{CallId, Identity, Worker};
-use vm::{BuildLimits, Limits, Source};
 
 use super::programs::{change, content_of};
 use super::rounds;
@@ -41,11 +40,8 @@ fn limits() -> Limits {
     }
 }
 
-fn compile() -> Program {
-    let source = Source::new("heap.js", include_str!("../../tests/stored/heap.js"));
-    crate::compile(&source, &BuildLimits::default())
-        .unwrap()
-        .program
+fn program() -> Program {
+    Program::decode(&stored("heap.program"), &limits()).unwrap()
 }
 
 fn run_message() -> Input {
@@ -154,27 +150,21 @@ fn split<'s>(program: &Program, snapshot: &'s [u8]) -> (&'s [u8], Image) {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the samples are files")]
-fn stored(name: &str, current: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+fn stored(name: &str) -> Vec<u8> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/stored")
         .join(name);
-    if std::env::var_os("TROUPE_UPDATE_CASES").is_some() {
-        std::fs::write(&path, current()).unwrap();
-    }
     std::fs::read(path).unwrap()
 }
 
 #[test]
 fn stored_samples_of_every_node_class_still_run() {
-    let program =
-        Program::decode(&stored("heap.program", || compile().encode()), &limits()).unwrap();
+    let program = program();
     // A view of a command tree's data lasts only for one call.
     let mut classes = BTreeSet::from([Class::Frozen]);
     let expected = [format!(r#"[1,["a","b"],{PROBED}]"#), PROBED.to_owned()];
     for (name, expected) in WORKERS.into_iter().zip(expected) {
-        let snapshot = stored(&format!("{name}.snapshot"), || {
-            started(&program, name).unwrap().encode(&program)
-        });
+        let snapshot = stored(&format!("{name}.snapshot"));
         let (_, image) = split(&program, &snapshot);
         assert!(!image.overlay().is_empty());
         classes.extend(image.nodes().map(|node| node.class));
@@ -300,7 +290,7 @@ fn corrupted(random: &mut Random, program: &Program, (head, image): &(&[u8], Ima
 
 #[test]
 fn corrupted_heaps_are_rejected_or_run_within_limits() {
-    let (mut random, program) = (Random::from_environment(), compile());
+    let (mut random, program) = (Random::from_environment(), program());
     let snapshots = WORKERS.map(|name| started(&program, name).unwrap().encode(&program));
     let parts = snapshots
         .each_ref()
@@ -358,7 +348,7 @@ fn mutated(random: &mut Random, program: &Program) -> Option<Program> {
 
 #[test]
 fn mutated_standard_programs_are_rejected_or_run_within_limits() {
-    let (mut random, program) = (Random::from_environment(), compile());
+    let (mut random, program) = (Random::from_environment(), program());
     let (mut rejected, mut ran) = (0, 0);
     for round in 0..rounds(40) {
         let Some(program) = mutated(&mut random, &program) else {

@@ -137,7 +137,7 @@ fn the_browser_field_replaces_files_and_modules() {
 fn the_manifest_can_choose_the_node_build_of_a_package() {
     let names = order(
         r#"src/main.js import 'a'; import 'b'; import 'c'
-        troupe.project.json {"edition": 1, "nodeBuilds": ["a", "b"]}
+        troupe.project.json {"nodeBuilds": ["a", "b"]}
         node_modules/a/package.json {"name": "a", "main": "n.js", "browser": {"./n.js": "./w.js"}}
         node_modules/a/n.js
         node_modules/b/package.json {"name": "b", "exports": {".": {"browser": "./w.js", "default": "./n.js"}}}
@@ -152,7 +152,7 @@ fn the_manifest_can_choose_the_node_build_of_a_package() {
 fn a_listed_package_gets_the_condition_node_unless_it_has_a_portable_build() {
     let names = order(
         r#"src/main.js import 'a'; import 'b'; import 'c'; import 'd'; import 'e'
-        troupe.project.json {"edition": 1, "nodeBuilds": ["a", "b", "c", "d", "e"]}
+        troupe.project.json {"nodeBuilds": ["a", "b", "c", "d", "e"]}
         node_modules/a/package.json {"name": "a", "exports": {"node": "./n.js", "default": "./w.js"}}
         node_modules/a/n.js
         node_modules/b/package.json {"name": "b", "exports": {"browser": "./w.js", "node": "./n.js"}}
@@ -304,7 +304,7 @@ fn packages_have_their_own_limits() {
 fn an_error_about_size_names_the_largest_packages() {
     let package = |bytes: usize| format!("export default () => '{}'", "x".repeat(bytes));
     let files = texts(&format!(
-        "src/main.js import a from 'small'; import b from '@large/one'; export const W = act(async () => a() + b())
+        "src/main.js import a from 'small'; import b from '@large/one'; import {{ workflow }} from 'troupe'; export const W = workflow(async () => a() + b())
         node_modules/small/index.js {}
         node_modules/@large/one/index.js {}",
         package(2_000),

@@ -66,7 +66,7 @@ fn applying(operation: &str) -> Program {
           }}
           return results;
         }}
-        export const Test = act(async () => {{
+        export const Test = workflow(async () => {{
           const results = apply();
           await sleep(1);
           return [results, values].length;
@@ -75,6 +75,7 @@ fn applying(operation: &str) -> Program {
 }
 
 fn program(text: &str) -> Program {
+    let text = format!("import {{ sleep, workflow }} from 'troupe'; {text}");
     let compiled = compile(&Source::new("test.js", text), &BuildLimits::default());
     compiled.unwrap().program
 }
@@ -169,7 +170,7 @@ fn a_repeated_lookup_sees_every_change_to_the_objects_of_a_module() {
                   for (let round = 0; round < 300; round++) seen.add(leaf[key]).add(Object.create(leaf)[key]);
                   return [...seen].map(String).join();
                 }}
-                export const Test = act(async () => {{ const before = read(); {change}; return before + ' ' + read() }});"
+                export const Test = workflow(async () => {{ const before = read(); {change}; return before + ' ' + read() }});"
             ));
             let result = Data::text(format!("old {expected}"));
             assert_eq!(
@@ -185,7 +186,7 @@ fn a_repeated_lookup_sees_every_change_to_the_objects_of_a_module() {
 fn one_site_reads_and_writes_objects_of_every_size_and_order() {
     let program = program(
         "const read = it => it.aLongerName + it.own, write = (it, value) => { it.own = value };
-        export const Test = act(async () => {
+        export const Test = workflow(async () => {
           const wrong = [];
           for (let round = 0; round < 600; round++) {
             const object = {}, size = round % 20 + (round % 7 ? 0 : 120), place = round % (size + 1);
@@ -218,7 +219,7 @@ fn a_function_with_many_variables_has_the_same_results_and_costs_without_shortcu
     for count in [50u32, 100, 245, 300] {
         let variables = (1..count).map(|at| format!("v{at} = {{ own: v{}.own + 1 }}", at - 1));
         let program = program(&format!(
-            "export const Test = act(async () => {{ const v0 = {{ own: 1 }}, {}; return v{}.own }});",
+            "export const Test = workflow(async () => {{ const v0 = {{ own: 1 }}, {}; return v{}.own }});",
             variables.collect::<Vec<_>>().join(", "),
             count - 1
         ));
@@ -251,7 +252,7 @@ fn a_loop_over_a_typed_array_sees_every_change_to_its_length_and_bytes() {
     ];
     for (change, expected) in changes {
         let program = program(&format!(
-            "export const Test = act(async () => {{
+            "export const Test = workflow(async () => {{
               const buffer = new ArrayBuffer(3, {{ maxByteLength: 8 }});
               new Uint8Array(buffer).set([0, 1, 2]);
               let bytes = new Uint8Array(buffer, 1), before = '', after = '';

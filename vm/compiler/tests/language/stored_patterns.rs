@@ -14,7 +14,7 @@ const PATTERNS: &str = r"[1, 2, 3, 4, 5].map(n =>
 /// Compiles a worker that has `patterns` from its module or its body, uses them, and waits.
 fn program(module: &str, body: &str) -> Program {
     let text = format!(
-        "{module}; export const Test = act(async () => {{ {body}; await sleep(1); return patterns.length }});"
+        "import {{ sleep, workflow }} from 'troupe'; {module}; export const Test = workflow(async () => {{ {body}; await sleep(1); return patterns.length }});"
     );
     let compiled = compile(&Source::new("test.js", text), &BuildLimits::default());
     compiled.unwrap().program

@@ -1,4 +1,4 @@
-//! Runs a test as a package that an async worker calls. The worker is encoded and decoded between all its turns.
+//! Runs a test as a package that a workflow calls. The worker is encoded and decoded between all its turns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,9 +6,9 @@ use vm::turn::{Effect, Input, Outcome, TurnContext, turn};
 use vm::{Address, BuildLimits, Data, Identity, Limits, Worker};
 
 /// Returns `Constructor: message` if the test throws, and otherwise its report, if any.
-const ENTRY: &str = r#""use edition 2";
+const ENTRY: &str = r#"import { sleep, workflow } from "troupe";
 import test from "test";
-export const Test = act(async () => {
+export const Test = workflow(async () => {
   try {
     await test(async value => (await sleep(1), value), () => sleep("1h"));
   } catch (error) {

@@ -81,7 +81,9 @@ impl<'a> Compiler<'a> {
             };
             let expected = literal_text(&test.right).or_else(|| literal_text(&test.left));
             // An address is an object, so only this comparison can be meant for one.
-            let may_be_address = expected == Some("object") && name.starts_with(char::is_uppercase);
+            let may_be_address = expected == Some("object")
+                && name.starts_with(char::is_uppercase)
+                && self.is_in_tree_scope();
             unary.operator.is_typeof() && expected.is_some() && !may_be_address
         })
     }
@@ -202,7 +204,7 @@ impl<'a> Compiler<'a> {
             return false;
         };
         let name = identifier.name.as_str();
-        // Any other use of `WebAssembly` is an address, and existing scripts may depend on that.
+        // In a tree, any other use of `WebAssembly` is an address.
         let may_be_missing = self.is_foreign()
             || unsupported_global_hint(name).is_some()
             || name == "WebAssembly"

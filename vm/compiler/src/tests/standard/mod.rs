@@ -1,4 +1,4 @@
-//! Tests of standard programs: the language, its built-ins, and async and class workers.
+//! Tests of standard programs: the language, its built-ins, and workflows and actors.
 
 mod arrays;
 mod lints;

@@ -8,7 +8,8 @@ use super::lints::{check, diagnostics};
 use super::packages::evaluate;
 use crate::compile_files;
 
-const WORKER: &str = "export const Main = act(async (self, { config }) => { BODY });";
+const WORKER: &str =
+    "import { workflow } from 'troupe'; export const Main = workflow(async config => { BODY });";
 const INDEX: &str = "node_modules/p/index.js";
 const PACKAGE: &str = "node_modules/p/package.json";
 const MANIFEST: &str = "troupe.project.json";
@@ -16,25 +17,30 @@ const NONE: [&str; 0] = [];
 
 /// Returns the diagnostics of a worker that calls the export `f` of the package `p`.
 fn calling(files: &[(&str, &str)]) -> Vec<String> {
-    let main = "import { f } from 'p'; export const Main = act(async () => f());";
+    let main = "import { f } from 'p'; import { workflow } from 'troupe'; export const Main = workflow(async () => f());";
     diagnostics(&[&[("main.ts", main)], files].concat())
 }
 
 #[test]
 fn undeclared_names_as_values() {
     check(
-        WORKER,
+        "class Unused {} export const Main = act(() => withState(() => 0, state => modifyState(state, config => { BODY })));",
         &[
             "return [config.n > «W0035 LIMIT», «W0035 Rate» * 2, -«W0035 Fee», `${«W0035 Host»}/a`, «W0035 Status».Paid]",
             "if («W0035 Debug») throw new «W0035 Failure»(); return config instanceof «W0035 Order» ? «W0035 YES» : 0",
-            "await sleep(«W0035 Pause»); await call(Bank, { at: «W0035 MAX_AGE» }, { timeout: «W0035 Patience» })",
             "const twice = n => n * 2, limit = «W0035 Limit»; return twice(«W0035 Size») < limit + Math.abs(«W0035 Step»)",
-            "for (const x of «W0035 Items») if (x === «W0035 Active») «W0035 Format»(x); return «W0035 Bank».pay(send(Bank, 1))",
+            "for (const x of «W0035 Items») if (x === «W0035 Active») «W0035 Format»(x)",
             "return typeof DEBUG !== 'undefined' && DEBUG ? { kind: «W0035 Invoice» } : 0",
-            "send(Bank, { replyTo: Ledger }); await remote(CRM).add(`${CRM}`); await call(config.eu ? EU : US, 1)",
-            "const m = await receive(); if (sender(m) === Bank || m.from !== Ledger) return [Audit, Main, Log]",
-            "const tell = to => to && send(to, 1), target = SMS; tell(PUSH); tell(target); await waitForValue(Total(1), n => n)",
             "\n// troupe-ignore W0035: the name is the text\nreturn `${Bank}`",
+        ],
+    );
+    check(
+        "class Unused {} const config = {}; export const Main = act(() => BODY);",
+        &[
+            "sequence([send(Bank, { replyTo: Ledger }), call(config.eu ? EU : US, 1)])",
+            "waitFor(m => m.from === Bank || m.from !== Ledger, () => sequence([Audit, Log].map(to => send(to, 1))))",
+            "{ const tell = to => to && send(to, 1), target = SMS; return sequence([tell(PUSH), tell(target)]) }",
+            "waitForValue(Total(1), n => n, () => noop())",
         ],
     );
     check(
@@ -49,7 +55,7 @@ fn undeclared_names_as_values() {
 #[test]
 fn undeclared_names_are_followed_into_other_files() {
     let main = "import { tell, add } from './tools.ts';
-        export const Main = act(async () => [tell(SMS), add(Fee), Limits, Bank])";
+        export const Main = act(() => sequence([tell(SMS), send(Bank, computeState([], () => [add(Fee), Limits]))]))";
     let tools = "export const tell = to => send(to, 1), Limits = {}; export function add(n) { return n - 1 }";
     let found = diagnostics(&[("main.ts", main), ("tools.ts", tools)]);
     assert_eq!(found, ["W0035 Fee", "W0035 Limits"]);
@@ -113,8 +119,7 @@ fn random_values_that_are_kept() {
         let expected = Vec::from_iter(is_kept.then_some("W0036 'p'"));
         assert_eq!(calling(&[(INDEX, text)]), expected, "{text}");
     }
-    let main =
-        "import f from 'p'; f(); const id = f(); export const Main = act(async () => [id, f()])";
+    let main = "import f from 'p'; f(); const id = f(); import { workflow } from 'troupe'; export const Main = workflow(async () => [id, f()])";
     let found = diagnostics(&[
         ("main.ts", main),
         (INDEX, "module.exports = () => Math.random()"),
@@ -124,7 +129,7 @@ fn random_values_that_are_kept() {
 
 #[test]
 fn a_time_that_the_script_asks_for_and_keeps() {
-    let main = "import f from 'p'; f(1); const year = f(); export const Main = act(async () => [year, f(2)])";
+    let main = "import f from 'p'; f(1); const year = f(); import { workflow } from 'troupe'; export const Main = workflow(async () => [year, f(2)])";
     let package =
         "const loaded = Date.now(); module.exports = () => [loaded, new Date().getFullYear()]";
     let found = diagnostics(&[("main.ts", main), (INDEX, package)]);
@@ -133,7 +138,7 @@ fn a_time_that_the_script_asks_for_and_keeps() {
 
 #[test]
 fn a_comment_at_the_import_suppresses_a_lint_about_a_package() {
-    let main = "// troupe-ignore W0036: its ids are not used\nimport p from 'p'; export const Main = act(async () => p)";
+    let main = "// troupe-ignore W0036: its ids are not used\nimport p from 'p'; import { workflow } from 'troupe'; export const Main = workflow(async () => p)";
     let found = diagnostics(&[("main.ts", main), (INDEX, "exports.id = Math.random()")]);
     assert_eq!(found, NONE);
 }
@@ -142,7 +147,7 @@ fn a_comment_at_the_import_suppresses_a_lint_about_a_package() {
 fn browser_builds_that_lack_something() {
     let package =
         r#"{ "name": "p", "browser": { "./index.js": "./web.js", "crypto": false, "fs": false } }"#;
-    let listed = (MANIFEST, r#"{ "edition": 1, "nodeBuilds": ["p"] }"#);
+    let listed = (MANIFEST, r#"{ "nodeBuilds": ["p"] }"#);
     let node = "exports.f = () => 1";
     for (web, expected) in [
         ("exports.g = 1", Some("W0037 f")),
@@ -217,8 +222,9 @@ fn a_package_that_needs_the_version_of_node_gets_a_remedy_that_works() {
     let needs =
         "if (!process.versions.node) throw new TypeError('no version'); exports.f = () => 1";
     let compile = |first: &str| {
-        let main =
-            format!("{first} import {{ f }} from 'p'; export const Main = act(async () => f());");
+        let main = format!(
+            "{first} import {{ f }} from 'p'; import {{ workflow }} from 'troupe'; export const Main = workflow(async () => f());"
+        );
         let version = "process.versions.node = '22.0.0'";
         let files = [
             ("main.ts", main.as_str()),
@@ -303,13 +309,13 @@ fn locales_that_may_be_missing() {
         n.toLocaleString(«W0038 config.locale»); n.toLocaleString(«W0038 'haw'»); n.toLocaleString(tags[config.a]);
         format('it'); n.toLocaleString(undefined); n.toLocaleString(['haw', 'en']); 'a'.localeCompare('b', config.tag)";
     check(WORKER, &[body]);
-    let main = "import { f } from 'p'; export const Main = act(async (_, { config }) => f({ locale: config.tag }))";
+    let main = "import { f } from 'p'; import { workflow } from 'troupe'; export const Main = workflow(async config => f({ locale: config.tag }))";
     let mut files = vec![
         ("main.ts", main),
         (INDEX, "export const f = o => (1).toLocaleString(o.locale)"),
     ];
     assert_eq!(diagnostics(&files), ["W0038 config.tag"]);
-    files.push((MANIFEST, r#"{ "edition": 1, "locales": ["de"] }"#));
+    files.push((MANIFEST, r#"{ "locales": ["de"] }"#));
     assert_eq!(diagnostics(&files), NONE);
 }
 
@@ -322,8 +328,8 @@ fn generated_code_with_a_fallback() {
     };
     assert_eq!(calling(&[(INDEX, &text("return () => {}"))]), ["W0039 'p'"]);
     assert_eq!(calling(&[(INDEX, &text("throw e"))]), NONE);
-    let main = "import { f } from 'p'; if (f() !== 'EvalError') throw 1; export const Main = act(async () => f());";
-    let listed = (MANIFEST, r#"{ "edition": 1, "noCodeGeneration": ["p"] }"#);
+    let main = "import { f } from 'p'; if (f() !== 'EvalError') throw 1; import { workflow } from 'troupe'; export const Main = workflow(async () => f());";
+    let listed = (MANIFEST, r#"{ "noCodeGeneration": ["p"] }"#);
     assert_eq!(
         diagnostics(&[("main.ts", main), (INDEX, &text("return e.name")), listed]),
         NONE
@@ -372,7 +378,7 @@ fn code_that_needs_a_service() {
 
 #[test]
 fn a_secret_is_followed_to_a_hash_in_a_package() {
-    let manifest = r#"{ "edition": 2, "variables": { "KEY": { "secret": "key" }, "ID": "7" } }"#;
+    let manifest = r#"{ "variables": { "KEY": { "secret": "key" }, "ID": "7" } }"#;
     let package = "import { createHash } from 'node:crypto';
         function hex(text) { const hash = createHash('sha1'); hash.update(text); return hash.digest('hex') }
         export const sign = (query, secret) => hex(query + secret), md5 = text => text.length;
@@ -396,7 +402,7 @@ fn a_secret_is_followed_to_a_hash_in_a_package() {
         ),
     ] {
         let main = format!(
-            "import * as p from 'p'; import Sdk, {{ sign as renamed }} from 'p'; export const Main = act(async () => {call});"
+            "import * as p from 'p'; import Sdk, {{ sign as renamed }} from 'p'; import {{ workflow }} from 'troupe'; export const Main = workflow(async () => {call});"
         );
         let found = diagnostics(&[("main.ts", &main), (INDEX, package), (MANIFEST, manifest)]);
         let expected = is_reported.then_some("W0052 process.env.KEY");

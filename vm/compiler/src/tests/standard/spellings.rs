@@ -11,7 +11,7 @@ use crate::test_support::turn_context;
 /// Compiles a worker with this body. Its parameter `name` is a string that occurs nowhere in the program.
 fn compile(body: &str) -> Program {
     let script = format!(
-        "'use edition 2'; export const W = act(async (_, {{ config: name }}) => String(await (async () => {{ {body} }})()));"
+        "import {{ remote, workflow }} from 'troupe'; export const W = workflow(async name => String(await (async () => {{ {body} }})()));"
     );
     let files = BTreeMap::from([("main.js".to_owned(), script)]);
     match crate::compile_files("main.js", &files, &BuildLimits::default()) {
@@ -230,7 +230,7 @@ fn a_test_for_a_missing_global_selects_the_fallback() {
         ),
         (
             "return [typeof Ledger === 'object', typeof uuid === 'function']",
-            "true,true",
+            "false,true",
         ),
     ]);
 }
