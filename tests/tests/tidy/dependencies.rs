@@ -65,8 +65,10 @@ const EDGES: [(&str, &[&str]); 20] = [
 ];
 
 /// The additional dev-dependencies that each crate may have.
-const TEST_EDGES: [(&str, &[&str]); 7] = [
-    ("cluster", &["compiler"]),
+const TEST_EDGES: [(&str, &[&str]); 9] = [
+    ("compiler", &["stored-programs"]),
+    ("cluster", &["compiler", "stored-programs"]),
+    ("sandbox", &["stored-programs"]),
     ("transport-memory", &["tests"]),
     ("transport-nats", &["transport-memory", "tests"]),
     ("transport-direct", &["transport-memory"]),
