@@ -1,4 +1,4 @@
-//! Tests recordings and step traces of async and class workers.
+//! Tests recordings and step traces of actors.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use vm::{BuildLimits, Data, Intent, Limits, Program, Source, Worker};
 use super::*;
 use crate::{InjectedMessage, NoServices, Sandbox, Settings};
 
-const TILL: &str = "const fee = 1;
-export const Till = act(class {
+const TILL: &str = "import { actor, sleep } from 'troupe'; const fee = 1;
+export const Till = actor(class {
   total = 0;
   async add(amount) {
     const gross = amount + fee;

@@ -330,32 +330,39 @@ fn a_recording_without_scripts_explains_how_to_record_again() {
 }
 
 #[test]
-fn an_async_worker_is_checked_at_every_wait() {
-    const ASYNC: &str = "
-export const Order = act(async () => {
-  const { sum } = await receive(m => m.type === 'ORDER');
-  send(worker('Stock'), 'reserve');
-  await receive(m => m.type === 'PAID');
-  await receive(m => m.type === 'RECEIVED');
-  return sum;
+fn a_workflow_is_checked_at_every_wait() {
+    const WORKFLOW: &str = "import { send, until, workflow } from 'troupe';
+export const Order = workflow(class { async run() {
+  await until(() => this.sum);
+  send('Stock', 'reserve');
+  await until(() => this.isPaid);
+  await until(() => this.isReceived);
+  return this.sum;
+}
+  ORDER({ sum }) { this.sum = sum; }
+  PAID() { this.isPaid = true; }
+  RECEIVED() { this.isReceived = true; }
 });
 ";
-    let recording = recorded(ASYNC, &MESSAGES);
+    let recording = recorded(WORKFLOW, &MESSAGES);
     let report = check(
         &recording,
-        &ASYNC.replace("const {", "let unused = 0; const {"),
+        &WORKFLOW.replace("run() {", "run() { let unused = 0;"),
     );
     assert!(report.blocked_waits.is_empty() && report.failures.is_empty());
     assert_eq!(report.differences, []);
 
-    let reserve = "send(worker('Stock'), 'reserve');";
-    let late = ASYNC
+    let reserve = "send('Stock', 'reserve');";
+    let late = WORKFLOW
         .replace(reserve, "")
         .replace("return", &format!("{reserve} return"));
     let blocked = check(&recording, &late).blocked_waits;
     assert_eq!(blocked[0].at, "orders.js:5");
     assert_eq!(blocked[0].reason.accept_value(), Some("order"));
 
-    let report = check(&recording, &ASYNC.replace("return sum", "return sum.a.b"));
+    let report = check(
+        &recording,
+        &WORKFLOW.replace("return this.sum", "return this.sum.a.b"),
+    );
     assert_eq!(report.failures.len(), 1);
 }

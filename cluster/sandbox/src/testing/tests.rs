@@ -217,7 +217,7 @@ fn failures_are_recorded_with_their_script_stack() {
 
 #[test]
 fn a_null_config_is_none_as_on_a_node() {
-    let source = "export const Order = act(async (self, { config = 'default' }) => config);";
+    let source = "import { workflow } from 'troupe'; export const Order = workflow(async (input = 'default') => input);";
     let script = Script::compile("order.js", source).unwrap();
     let order = script.worker("Order").config(json!(null)).start().unwrap();
     assert_eq!(order.result().unwrap(), json!("default"));

@@ -1,14 +1,20 @@
 //! Tests the web APIs that need a running worker: `fetch` against a mock of `Http`, timed signals and random values.
 
+mod stored;
+
 use serde_json::{Value, json};
 use vm::{Intent, StepKey};
 
-use super::{Emitted, MockError, Script, TestWorker};
+use super::{Emitted, Script, TestWorker};
 
 fn start(body: &str) -> TestWorker {
     let text = format!(
-        "const url = 'https://a.example/';
-         export const Client = act(async () => {{ {body} }});"
+        "import {{ call, step, until, workflow }} from 'troupe';
+         const url = 'https://a.example/';
+         export const Client = workflow(class {{
+           async run() {{ {body} }}
+           wake() {{ this.isAwake = true; }}
+         }});"
     );
     Script::compile("client.js", &text)
         .unwrap()
@@ -35,16 +41,6 @@ fn stored(worker: &TestWorker) -> vm::Worker {
     running.worker(&running.root).unwrap()
 }
 
-fn refuse(worker: &mut TestWorker, status: u16) {
-    let error = MockError {
-        status,
-        message: "no".to_owned(),
-        body: Some(vm::Data::text("busy")),
-    };
-    let call = worker.open_calls()[0].call;
-    assert!(worker.fail_call(call, &error).unwrap());
-}
-
 #[test]
 fn a_request_becomes_a_message_to_http() {
     let worker = start(
@@ -56,16 +52,17 @@ fn a_request_becomes_a_message_to_http() {
     );
     let url = "https://a.example/";
     let form = json!({ "content-type": "application/x-www-form-urlencoded;charset=UTF-8" });
-    assert_eq!(
-        worker.emitted_messages(),
-        [
-            json!({ "url": url, "method": "GET", "headers": { "authorization": { "secret": "s" } }, "raw": true }),
-            json!({
-                "url": url, "method": "POST", "headers": form, "body": "a=b+c", "redirect": "manual", "raw": true
-            }),
-            json!({ "url": url, "method": "PUT", "headers": {}, "base64": "/wA=", "raw": true }),
-        ]
-    );
+    let mut expected = [
+        json!({ "url": url, "method": "GET", "headers": { "authorization": { "secret": "s" } } }),
+        json!({ "url": url, "method": "POST", "headers": form, "body": "a=b+c", "redirect": "manual" }),
+        json!({ "url": url, "method": "PUT", "headers": {}, "base64": "/wA=" }),
+    ];
+    for message in &mut expected {
+        message["raw"] = true.into();
+        message["standard"] = true.into();
+        message["idleTimeout"] = 600_000.into();
+    }
+    assert_eq!(worker.emitted_messages(), expected);
 }
 
 #[test]
@@ -94,73 +91,36 @@ fn a_reply_becomes_a_response() {
 fn a_failed_request_rejects_with_a_coded_type_error() {
     let mut worker = start(
         "const failure = (...request) => fetch(...request).catch(error => `${error.name} ${error.code}`);
-         return [await failure(url), await failure(url, { redirect: 'error' }), await failure('/relative'),
-           await failure(url, { timeout: 50 }), await fetch(url, { timeout: 50, otherwise: 'late' })]",
+         return step('all', async () => [await failure(url), await failure(url, { redirect: 'error' }),
+           await failure('/relative')], { rerun: true })",
     );
     let error = json!({ "type": "error", "code": "E-http-connection", "message": "refused", "passing": true });
     worker.reply("Http", error).unwrap();
     worker.reply("Http", json!({ "status": 302 })).unwrap();
-    worker.advance(100).unwrap();
     assert_eq!(
         result(&worker),
         json!([
             "TypeError E-http-connection",
             "TypeError E-http-redirect",
-            "TypeError undefined",
-            "TypeError E0317",
-            "late"
+            "TypeError undefined"
         ])
     );
 }
 
 #[test]
-fn a_loop_keeps_its_key_until_the_outcome_is_known() {
+fn a_mocked_status_is_retried_and_checked_as_on_a_node() {
     let mut worker = start(
-        "const charge = options => fetch(url, { method: 'POST', body: '5', ...options });
-         await Promise.race([charge(), sleep(10)]);
-         await charge({ signal: AbortSignal.timeout(10) }).catch(() => {});
-         const seen = [];
-         for (let n = 0; n < 4; n++) seen.push((await charge()).status);
-         return seen",
+        "const { status } = await fetch(url);
+         return [status, await call('Http', { url, ok: true }).catch(error => error.code)]",
     );
-    worker.advance(20).unwrap();
-    for status in [503, 500, 200, 200] {
-        let call = worker.open_calls().last().unwrap().call;
-        match status {
-            500 => {
-                let error = MockError {
-                    status,
-                    message: String::new(),
-                    body: None,
-                };
-                worker.fail_call(call, &error).unwrap()
-            }
-            _ => {
-                let reply = vm::Data::object_from([("status", f64::from(status).into())]).unwrap();
-                worker.reply_to(call, reply).unwrap()
-            }
-        };
-    }
-    assert_eq!(result(&worker), json!([503, 500, 200, 200]));
-    let keys = keys(&worker);
-    assert_eq!(keys[..5], [keys[0]; 5]);
-    assert_ne!(keys[5], keys[0]);
-}
-
-#[test]
-fn retry_returns_the_last_response() {
-    for (unless, attempts) in [("", 3), (", unless: error => error.status === 502", 2)] {
-        let mut worker = start(&format!(
-            "const response = await fetch(url, {{ retry: {{ attempts: 3, backoff: 10{unless} }} }});
-             return [response.status, await response.text()]"
-        ));
-        let statuses = &[503, 502, 500][..attempts];
-        for status in statuses {
-            refuse(&mut worker, *status);
-            worker.advance(100).unwrap();
-        }
-        assert_eq!(result(&worker), json!([statuses.last(), "busy"]));
-    }
+    let busy = json!({ "status": 503, "headers": { "retry-after": "2" } });
+    worker.reply("Http", busy).unwrap();
+    worker.advance(1999).unwrap();
+    assert!(worker.open_calls().is_empty());
+    worker.advance(501).unwrap();
+    worker.reply("Http", json!({ "status": 200 })).unwrap();
+    worker.reply("Http", json!({ "status": 404 })).unwrap();
+    assert_eq!(result(&worker), json!([200, "E-http-status"]));
 }
 
 #[test]
@@ -171,12 +131,12 @@ fn a_signal_withdraws_the_request() {
          const reasons = [await fetch(url, { signal }).catch(String), await fetch(url, { signal }).catch(String)];
          const either = AbortSignal.any([new AbortController().signal, AbortSignal.timeout(5)]);
          reasons.push(await fetch(url, { signal: either }).catch(error => error.name));
-         await receive();
+         await until(() => this.isAwake);
          return reasons",
     );
     worker.advance(10).unwrap();
     assert_eq!((keys(&worker).len(), worker.open_calls().len()), (2, 0));
-    worker.process_message(1).unwrap();
+    worker.process_message(json!({ "type": "wake" })).unwrap();
     assert_eq!(result(&worker), json!(["enough", "enough", "TimeoutError"]));
 }
 
@@ -186,14 +146,14 @@ fn a_finished_request_leaves_no_timer_for_its_signal() {
         "const signal = AbortSignal.any([AbortSignal.timeout(50)]);
          await fetch(url, { signal });
          const before = signal.aborted;
-         await receive();
+         await until(() => this.isAwake);
          return [before, signal.reason.name]",
     );
     assert_eq!(stored(&worker).timers().count(), 1);
     worker.reply("Http", json!({ "status": 204 })).unwrap();
     assert_eq!(stored(&worker).timers().count(), 0);
     worker.advance(50).unwrap();
-    worker.process_message(1).unwrap();
+    worker.process_message(json!({ "type": "wake" })).unwrap();
     assert_eq!(result(&worker), json!([false, "TimeoutError"]));
 }
 
@@ -239,24 +199,4 @@ fn random_values_differ_between_calls() {
         result(&worker),
         json!([2, true, [false, true, true, false]])
     );
-}
-
-#[test]
-fn a_mocked_status_is_retried_and_checked_as_on_a_node() {
-    let mut worker = start(
-        "const { status } = await fetch(url, { retry: { attempts: 3, backoff: 10 } });
-         return [status, await call(Http, { url, ok: true }).catch(error => error.code)]",
-    );
-    worker
-        .reply(
-            "Http",
-            json!({ "status": 503, "headers": { "retry-after": "2" } }),
-        )
-        .unwrap();
-    worker.advance(1000).unwrap();
-    assert_eq!(worker.open_calls()[0].attempt, 1);
-    worker.advance(1500).unwrap();
-    worker.reply("Http", json!({ "status": 200 })).unwrap();
-    worker.reply("Http", json!({ "status": 404 })).unwrap();
-    assert_eq!(result(&worker), json!([200, "E-http-status"]));
 }

@@ -7,7 +7,7 @@ const TO_HTTP: &str = "fetch('https://mail.example/send', { method: 'POST' })";
 
 fn start(script: &str, respond: Respond) -> World {
     let imports = "import { service, step, workflow } from 'troupe';";
-    World::new(3, &format!("{imports}\n{script}"), respond)
+    World::new(&format!("{imports}\n{script}"), respond)
 }
 
 fn sending(request: &str, is_idempotent: bool, respond: Respond) -> World {
@@ -25,7 +25,8 @@ fn assert_in_doubt(world: &mut World) {
     world.at(3_600_000);
     assert_eq!(world.requests().len(), 1);
     let result = world.result();
-    assert!(result.contains("may have been delivered"), "{result}");
+    let expected = r#"E0362: step "send" may or may not have performed"#;
+    assert!(result.starts_with(expected), "{result}");
 }
 
 #[test]

@@ -4,9 +4,9 @@ mod at_most_once;
 mod attempts;
 mod forks;
 mod one_way;
+mod stored;
 mod timeouts;
 mod values;
-mod webhooks;
 
 use cluster::Body;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
@@ -41,12 +41,12 @@ struct World {
 }
 
 impl World {
-    fn new(edition: u32, script: &str, respond: Respond) -> World {
-        World::with(vm::semantics::LATEST, &[(edition, script)], respond)
+    fn new(script: &str, respond: Respond) -> World {
+        World::with(vm::semantics::LATEST, vec![compile(script)], respond)
     }
 
-    /// Deploys each script as its own program. The last one has `Main`.
-    fn with(semantics: Semantics, scripts: &[(u32, &str)], respond: Respond) -> World {
+    /// Deploys the programs, of which the last has `Main`.
+    fn with(semantics: Semantics, mut programs: Vec<Program>, respond: Respond) -> World {
         let settings = Settings {
             semantics,
             turns_max: 1000,
@@ -63,21 +63,15 @@ impl World {
         .unwrap();
         sandbox.enable_validation();
         sandbox.disable_cache();
-        let mut last = None;
-        for (edition, script) in scripts {
-            let source = Source::new("test.js", format!("'use edition {edition}';\n{script}"));
-            let program = compiler::compile(&source, &BuildLimits::default())
-                .unwrap()
-                .program;
+        for program in &programs {
             let names: Vec<&str> = program
                 .workers()
                 .filter(|worker| worker.exported)
                 .map(|worker| worker.name.as_str())
                 .collect();
-            sandbox.deploy(&program, &names).unwrap();
-            last = Some(program);
+            sandbox.deploy(program, &names).unwrap();
         }
-        let program = last.unwrap();
+        let program = programs.pop().unwrap();
         sandbox
             .start(&program, &address("Main/1"), Data::Undefined)
             .unwrap();
@@ -122,6 +116,11 @@ impl World {
             .filter(|event| matches!(event, Event::DeadLetter { .. }))
             .count()
     }
+}
+
+fn compile(script: &str) -> Program {
+    let compiled = compiler::compile(&Source::new("test.js", script), &BuildLimits::default());
+    compiled.unwrap().program
 }
 
 fn address(text: &str) -> Address {

@@ -1,24 +1,31 @@
-//! Tests that values cross between workers of edition 2 intact, and reach all other receivers as JSON.
+//! Tests that values cross between workflows and actors intact, and reach all other receivers as JSON.
 
 use sandbox::recording::RecordedValue;
-use vm::Semantics;
 
 use super::*;
 
-const ECHO: &str = "export const Echo = act(class {
+const ECHO: &str = "import { actor } from 'troupe';
+export const Echo = actor(class {
   echo(value) { return value }
-  show(value) { return typeof value.at + Object.keys(value) }
   fail(cause) { throw new Error('no', { cause }) }
-  map() { return { of: new Map() } }
 });";
+const TREE: &str = "export const Tree = act(() => waitFor(m => true, m => reply(m, readState(m, m => typeof m.at))));";
+
+/// Runs a script beside `Echo`, `Tree`, and services that answer with the request.
+fn start(script: &str) -> World {
+    let imports = "import { FinalError, call, remote, spawn, workflow } from 'troupe';";
+    let programs = [ECHO, TREE, &format!("{imports}{script}")].map(compile);
+    World::with(vm::semantics::LATEST, programs.into(), |request| {
+        Some(RequestEvent::Answer(Some(request.body.clone())))
+    })
+}
 
 #[test]
 fn values_cross_intact() {
     let script = "
-      const Child = act(async (self, { config }) => config);
-      const Failing = act(async (self, { config }) => { throw new Error('no', { cause: config }) });
-      export const Replier = act(async () => { const m = await receive(); reply(m, m.v) });
-      export const Main = act(async () => {
+      const Child = workflow(async input => input);
+      const Failing = workflow(async cause => { throw new FinalError('no', { cause }) });
+      export const Main = workflow(async () => {
         const samples = [
           ...[undefined, null, NaN, -0, -Infinity, -(2n ** 70n)].map(s => [s, v => Object.is(v, s)]),
           [new Date(5), v => v.getTime() === 5],
@@ -32,12 +39,10 @@ fn values_cross_intact() {
           [new RangeError('x', { cause: 1n }), v => v instanceof RangeError && v.cause === 1n],
         ];
         const routes = [
-          v => remote('Echo').echo(v),
-          v => remote('Echo').fail(v).catch(e => e.cause),
-          v => call(Replier, { v }),
-          v => spawn(Child, v, { result: true }),
-          v => spawn(Failing, v, { result: true }).catch(e => e.cause),
-          async v => { spawn(Child, v, { watch: true }); return (await receive()).result },
+          v => remote('Echo', 1).echo(v),
+          v => remote('Echo', 1).fail(v).catch(e => e.cause),
+          v => spawn(Child, v),
+          v => spawn(Failing, v).catch(e => e.cause),
         ];
         const changed = [];
         for (const [s, [value, isIntact]] of samples.entries())
@@ -45,86 +50,52 @@ fn values_cross_intact() {
             if (!await route(value).then(isIntact).catch(() => false)) changed.push([s, r]);
         return changed;
       })";
-    assert_eq!(
-        World::with(Semantics::new(5), &[(2, ECHO), (2, script)], |_| None)
-            .at(1)
-            .result(),
-        "[]"
-    );
+    assert_eq!(start(script).at(1).result(), "[]");
 }
 
-fn outcome((caller, callee): (u32, u32), call: &str) -> World {
-    let script = format!(
+fn outcome(call: &str) -> World {
+    start(&format!(
         "class Money {{ cents = 1 }}
-         export const Tree = act(() => waitFor(m => true, m => reply(m, readState(m, m => typeof m.at))));
-         export const Main = act(async () => {{
+         export const Main = workflow(async () => {{
            try {{ return await {call} }} catch (e) {{ return `${{e.code}} ${{e.message}}` }}
          }})"
-);
-    World::with(
-        Semantics::new(5),
-        &[(callee, ECHO), (caller, &script)],
-        |request| Some(RequestEvent::Answer(Some(request.body.clone()))),
-    )
+    ))
 }
 
 #[test]
 fn other_receivers_get_json() {
-    let value = "{ at: new Date(0), no: undefined, list: [undefined, NaN, -0, new Money()],
-      error: new Error('x', { cause: 1n }), own: { toJSON: () => 1 } }";
-    let requests = [1, 2].map(|edition| {
-        outcome((edition, 1), &format!("call(Bank, {value})")).requests()[0]
-            .body
-            .clone()
-    });
-    assert_eq!(requests[0], requests[1]);
+    let value = "{ at: new Date(0), no: undefined, list: [undefined, NaN, -0, new Money()], own: { toJSON: () => 1 } }";
+    let world = outcome(&format!("call('Bank', {value})"));
     assert_eq!(
-        outcome((2, 1), &format!("remote('Echo').show({value})")).result(),
-        r#""stringat,list,error,own""#
+        world.requests()[0].body.data().unwrap().to_json(),
+        r#"{"at":"1970-01-01T00:00:00.000Z","list":[null,null,0,{"cents":1}],"own":1}"#
     );
-    assert_eq!(
-        outcome((2, 1), &format!("call(Tree, {value})")).result(),
-        r#""string""#
-    );
-    for call in [
-        "remote('Echo').echo()",
-        "remote('Echo').fail(1).catch(e => ({ ...e }))",
-    ] {
-        assert_eq!(
-            outcome((1, 2), call).result(),
-            outcome((1, 1), call).result()
-        );
-    }
+    let world = outcome(&format!("call('Tree', {value})"));
+    assert_eq!(world.result(), r#""string""#);
 }
 
 #[test]
 fn a_value_that_would_change_is_refused_with_its_path() {
-    for (editions, call, problem) in [
+    for (call, problem) in [
         (
-            (2, 2),
-            "remote('Echo').echo({ a: new Money() })",
+            "remote('Echo', 1).echo({ a: new Money() })",
             "`args[0].a` is an instance of `Money`",
         ),
         (
-            (2, 2),
-            "remote('Echo').echo([() => 1])",
+            "remote('Echo', 1).echo([() => 1])",
             "`args[0][0]` is a function",
         ),
         (
-            (2, 2),
-            "call(Bank, (o => o.a = o)({}))",
+            "call('Bank', (o => o.a = o)({}))",
             "`a` is a circular reference",
         ),
-        ((2, 1), "remote('Echo').echo(1n)", "`args[0]` is a BigInt"),
-        ((1, 2), "remote('Echo').map()", "`of` is a Map"),
-        ((2, 2), "call(Tree, { a: new Set() })", "`a` is a Set"),
+        ("call('Tree', { a: new Set() })", "`a` is a Set"),
         (
-            (2, 2),
-            "call(Bank, { a: new Uint8Array(1) })",
+            "call('Bank', { a: new Uint8Array(1) })",
             "`a` is binary data",
         ),
     ] {
-        let result = outcome(editions, call).result();
+        let result = outcome(call).result();
         assert!(
             result.contains("E0303") && result.contains(problem),
             "{result}"

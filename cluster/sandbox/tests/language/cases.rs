@@ -115,6 +115,15 @@ impl Case {
         word.unwrap_or("case").to_lowercase()
     }
 
+    /// Returns the name of the script's file, and all files by path.
+    pub(crate) fn sources(&self) -> (String, BTreeMap<String, String>) {
+        let script = self.script.as_ref().expect("every case has a script");
+        let entry = format!("{}.{}", self.file_name(), script.language);
+        let mut files = self.files.clone();
+        files.insert(entry.clone(), script.body.clone());
+        (entry, files)
+    }
+
     /// Returns the flags of the run, written one per line as `--name value`.
     pub(crate) fn flags(&self) -> Vec<(String, String)> {
         let split = |line: &str| {

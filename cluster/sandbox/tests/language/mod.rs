@@ -1,12 +1,12 @@
 //! Tests the language cases in `tests/lang`: their output, suggested fixes, rule coverage and serialization.
 #![allow(clippy::disallowed_methods)]
 
-mod async_lints;
 mod cases;
 mod fixes;
 mod pages;
 mod rules;
 mod snapshots;
 mod spans;
-mod stored_tasks;
+mod stored;
+mod stored_runs;
 mod workflow_options;

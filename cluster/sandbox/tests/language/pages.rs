@@ -20,13 +20,13 @@ use vm::{BuildLimits, Data, Limits, Sources};
 
 use crate::language::cases::{Case, Document};
 
-fn directory() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang")
-}
-
 /// Returns the pages, sorted by name.
 pub(crate) fn pages() -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(directory()).unwrap();
+    pages_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang"))
+}
+
+pub(crate) fn pages_in(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).unwrap();
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     paths.sort();
@@ -40,11 +40,16 @@ pub(crate) fn name_of(page: &Path) -> String {
 
 #[test]
 fn every_language_case_passes() {
+    check_pages(&pages(), run_case);
+}
+
+/// Compares each expectation of the pages with the text that `run_case` returns for it.
+pub(crate) fn check_pages(pages: &[PathBuf], run_case: fn(&Case) -> Vec<(usize, String)>) {
     let update = std::env::var_os("TROUPE_UPDATE_CASES").is_some();
     let only = std::env::var("TROUPE_CASES").unwrap_or_default();
     let mut failures = Vec::new();
     let mut count = 0;
-    for path in &pages() {
+    for path in pages {
         let name = name_of(path);
         if !name.starts_with(&only) {
             continue;
@@ -211,12 +216,7 @@ fn with_blocks(document: &Document, original: &str) -> String {
 
 /// Returns the actual text for each expectation of a case.
 pub(crate) fn run_case(case: &Case) -> Vec<(usize, String)> {
-    let Some(script) = &case.script else {
-        return Vec::new();
-    };
-    let entry = format!("{}.{}", case.file_name(), script.language);
-    let mut files = case.files.clone();
-    files.insert(entry.clone(), script.body.clone());
+    let (entry, files) = case.sources();
     let result = compile_files(&entry, &files, &BuildLimits::default());
     let mut actual = Vec::new();
     for (at, block) in &case.expectations {
@@ -289,7 +289,7 @@ pub(crate) fn options_of(case: &Case) -> RunOptions {
     options
 }
 
-fn run_text(case: &Case, program: &vm::Program) -> String {
+pub(crate) fn run_text(case: &Case, program: &vm::Program) -> String {
     let options = options_of(case);
     let messages = parse_messages(&case.messages, &Limits::default()).unwrap();
     let run = match Run::new(program, options) {

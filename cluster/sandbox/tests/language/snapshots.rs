@@ -3,7 +3,7 @@
 //! The scripts come from the language cases. `TROUPE_TEST_SEED` (default 0) seeds the random choices and is printed on
 //! failure.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use compiler::compile;
 use vm::Semantics;
@@ -12,7 +12,9 @@ use vm::{
     TurnContext, Worker, turn,
 };
 
-use crate::language::cases::Document;
+use crate::language::cases::{Case, Document};
+use crate::language::pages::pages;
+use crate::language::stored;
 
 /// A language case that compiles, with its messages.
 struct Example {
@@ -26,29 +28,11 @@ fn worker_names(program: &Program) -> Vec<String> {
     workers.map(|worker| worker.name.clone()).collect()
 }
 
-fn examples() -> Vec<Example> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang");
-    let mut paths: Vec<PathBuf> = std::fs::read_dir(directory)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
-    paths.sort();
+fn examples_of(pages: &[PathBuf], program_of: fn(&Case) -> Option<Program>) -> Vec<Example> {
     let mut examples = Vec::new();
-    for path in paths
-        .iter()
-        .filter(|path| path.extension().is_some_and(|extension| extension == "md"))
-    {
+    for path in pages {
         for case in Document::parse(&std::fs::read_to_string(path).unwrap()).cases {
-            let Some(script) = &case.script else { continue };
-            let mut expected = case.expectations.iter();
-            if expected.any(|(_, block)| block.language == "error") {
-                continue;
-            }
-            let source = Source::new(
-                format!("{}.{}", case.file_name(), script.language),
-                script.body.clone(),
-            );
-            let Ok(compiled) = compile(&source, &BuildLimits::default()) else {
+            let Some(program) = program_of(&case) else {
                 continue;
             };
             let messages =
@@ -57,11 +41,30 @@ fn examples() -> Vec<Example> {
             assert!(case.flags().len() < 10);
             examples.push(Example {
                 title: case.title.clone(),
-                program: compiled.program,
+                program,
                 messages,
             });
         }
     }
+    examples
+}
+
+/// Compiles a case that is valid and needs no other files.
+fn compile_alone(case: &Case) -> Option<Program> {
+    let mut expected = case.expectations.iter();
+    if expected.any(|(_, block)| block.language == "error") {
+        return None;
+    }
+    let (entry, files) = case.sources();
+    let source = Source::new(&entry, &files[&entry]);
+    Some(compile(&source, &BuildLimits::default()).ok()?.program)
+}
+
+fn examples() -> Vec<Example> {
+    let mut examples = examples_of(&pages(), compile_alone);
+    examples.extend(examples_of(&stored::pages(), |case| {
+        Some(stored::program(case))
+    }));
     assert!(examples.len() > 50, "the manual has examples that compile");
     let is_async = |example: &&Example| example.program.workers().any(|worker| worker.is_async());
     let async_count = examples.iter().filter(is_async).count();

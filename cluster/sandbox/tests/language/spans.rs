@@ -9,24 +9,29 @@ use vm::{BuildLimits, Limits};
 
 use crate::language::cases::{Case, Document};
 use crate::language::pages::{event_text, name_of, options_of, pages};
+use crate::language::stored;
+
+type ProgramOf = fn(&Case) -> Option<vm::Program>;
+
+fn compile(case: &Case) -> Option<vm::Program> {
+    let (entry, files) = case.sources();
+    let compiled = compiler::compile_files(&entry, &files, &BuildLimits::default());
+    Some(compiled.ok()?.program)
+}
 
 /// Returns the runs of a case without and with tracing. Instances are stored and loaded between turns.
-fn runs_of(case: &Case) -> Option<(Observed, Observed)> {
-    let script = case.script.as_ref()?;
+fn runs_of(case: &Case, program_of: ProgramOf) -> Option<(Observed, Observed)> {
     case.expectations
         .iter()
         .find(|(_, block)| block.language == "output")?;
-    let entry = format!("{}.{}", case.file_name(), script.language);
-    let mut files = case.files.clone();
-    files.insert(entry.clone(), script.body.clone());
-    let compiled = compiler::compile_files(&entry, &files, &BuildLimits::default()).ok()?;
+    let program = program_of(case)?;
     let messages = parse_messages(&case.messages, &Limits::default()).unwrap();
     let run = |is_traced| {
         let options = RunOptions {
             reload: true,
             ..options_of(case)
         };
-        Run::new(&compiled.program, options)
+        Run::new(&program, options)
             .ok()?
             .observe(&messages, is_traced)
             .ok()
@@ -77,9 +82,12 @@ fn faults_of(run: &Observed) -> Vec<String> {
 #[test]
 fn tracing_changes_no_result_and_leaves_no_orphan() {
     let (mut failures, mut spans) = (Vec::new(), 0);
-    for page in pages() {
+    let current = pages().into_iter().map(|page| (page, compile as ProgramOf));
+    let of_stored: ProgramOf = |case| Some(stored::program(case));
+    let stored = stored::pages().into_iter().map(|page| (page, of_stored));
+    for (page, program_of) in current.chain(stored) {
         for case in Document::parse(&std::fs::read_to_string(&page).unwrap()).cases {
-            let Some((plain, traced)) = runs_of(&case) else {
+            let Some((plain, traced)) = runs_of(&case, program_of) else {
                 continue;
             };
             let mut faults = faults_of(&traced);

@@ -1,4 +1,4 @@
-//! Compares the lints for the options of edition 3 with the runtime, which is the oracle.
+//! Compares the lints for the options of workflows and actors with the runtime, which is the oracle.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +48,7 @@ fn judge(calls: &[String]) -> Vec<Verdict> {
             }}
             tick() {{}}
         }});
-        import {{ call, cancel, forEach, remote, schedule, service, spawn, state, step, until, workflow }} from 'troupe';
+        import {{ call, cancel, forEach, remote, schedule, service, sleep, spawn, state, step, until, workflow }} from 'troupe';
         const name = () => String(Math.random());",
         calls.join(",\n() => ")
     );
@@ -141,4 +141,28 @@ fn the_lints_and_the_runtime_accept_the_same_options() {
         }
     }
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+}
+
+#[test]
+fn the_lints_and_the_runtime_accept_the_same_durations() {
+    let times = [
+        "'1h30m'",
+        "'30m1h'",
+        "'5'",
+        "'.5s'",
+        "-1",
+        "Infinity",
+        "null",
+        "`${name().length} months`",
+        "`${name().length}s`",
+        "new Date()",
+    ];
+    let calls = times.map(|time| format!("Promise.race([sleep({time}), 0])"));
+    for (call, Verdict { hint, error }) in calls.iter().zip(judge(&calls)) {
+        assert_eq!(
+            hint.is_none(),
+            error.is_empty(),
+            "{call}: {hint:?}, {error}"
+        );
+    }
 }

@@ -48,7 +48,7 @@ fn a_resume_calls_a_method_again_that_was_rolled_back() {
             assert_eq!(
                 shop.status(instance),
                 "suspended E0301",
-                "{instance} with {rules}"
+                "{instance} with {rules:?}"
             );
             assert_eq!(
                 shop.view(instance).error.unwrap().stack[0].function,
@@ -91,7 +91,7 @@ fn a_method_that_had_waited_needs_a_decision() {
             assert_eq!(
                 [shop.status(instance), shop.performed()],
                 expected,
-                "{rules}"
+                "{rules:?}"
             );
         }
     }
@@ -100,8 +100,8 @@ fn a_method_that_had_waited_needs_a_decision() {
 #[test]
 fn deliberate_and_caught_errors_do_not_suspend() {
     for (rules, around_saga) in [
-        ("functions", "charge refund caught"),
-        ("requests", "charge"),
+        (Rules::Stored, "charge refund caught"),
+        (Rules::Current, "charge"),
     ] {
         let mut shop = Shop::new(rules, SCRIPT);
         shop.start("Order/1", "refuse");
@@ -121,7 +121,7 @@ fn deliberate_and_caught_errors_do_not_suspend() {
 
 #[test]
 fn one_resume_repeats_concurrent_calls() {
-    let mut shop = Shop::new("requests", SCRIPT);
+    let mut shop = Shop::new(Rules::Current, SCRIPT);
     shop.start("Fan/1", "quick");
     assert_eq!(shop.status("Fan/1"), "suspended E0301");
     shop.send("Inbox/1", "fix");
@@ -132,7 +132,7 @@ fn one_resume_repeats_concurrent_calls() {
 #[test]
 fn a_wrapped_bug_can_be_resumed() {
     for how in ["wrapped", "wrapped step"] {
-        let mut shop = Shop::new("requests", SCRIPT);
+        let mut shop = Shop::new(Rules::Current, SCRIPT);
         shop.start("Rethrowing/1", how);
         assert!(
             shop.status("Rethrowing/1").starts_with("suspended"),
@@ -151,7 +151,7 @@ fn a_wrapped_bug_can_be_resumed() {
 #[test]
 fn a_bug_that_is_thrown_again_after_a_wait_undoes_nothing() {
     for how in ["late", "late step", "late wrapped step"] {
-        let mut shop = Shop::new("requests", SCRIPT);
+        let mut shop = Shop::new(Rules::Current, SCRIPT);
         shop.start("Rethrowing/1", how);
         shop.resume("Rethrowing/1", None);
         assert!(

@@ -235,7 +235,7 @@ fn a_retry_performs_only_what_was_refused_or_undone() {
                 shop.retry_days_later(),
                 shop.fix_and_retry(),
             ];
-            assert_eq!(performed, expected, "{method} with {rules}");
+            assert_eq!(performed, expected, "{method} with {rules:?}");
         }
     }
 }
@@ -279,17 +279,17 @@ fn a_retry_asks_before_it_may_repeat_or_lose_a_write() {
         ] {
             let instance = format!("Till/{method}");
             shop.fail(method);
-            assert_eq!(shop.fix_and_retry(), "", "{method} with {rules}");
+            assert_eq!(shop.fix_and_retry(), "", "{method} with {rules:?}");
             assert_eq!(
                 shop.status(&instance),
                 format!("suspended {code}"),
-                "{method} with {rules}"
+                "{method} with {rules:?}"
             );
             shop.resume(&instance, Some(decision));
             assert_eq!(
                 [shop.performed(), shop.status(&instance)],
                 [performed, "waiting"],
-                "{method} with {rules}"
+                "{method} with {rules:?}"
             );
         }
     }
@@ -297,7 +297,7 @@ fn a_retry_asks_before_it_may_repeat_or_lose_a_write() {
 
 #[test]
 fn a_retry_reports_what_the_changed_fields_do_to_it() {
-    let mut shop = Shop::new("requests", SCRIPT);
+    let mut shop = Shop::new(Rules::Current, SCRIPT);
     for (method, report) in [
         ("pushing", "repeated changes"),
         ("aliasing", "the copy of an object"),
@@ -318,7 +318,7 @@ fn a_completed_step_changes_the_fields_once() {
         assert_eq!(shop.retry_days_later(), "");
         assert_eq!(shop.fix_and_retry(), "last first!");
         shop.send("Till/nested", "show");
-        assert_eq!(shop.performed(), "2/100/undefined", "{rules}");
+        assert_eq!(shop.performed(), "2/100/undefined", "{rules:?}");
     }
 }
 
@@ -331,7 +331,7 @@ fn a_retry_reads_its_own_assignment_and_keeps_that_of_a_later_message() {
         assert_eq!(shop.retry_days_later(), "");
         assert_eq!(shop.fix_and_retry(), "last mine!");
         shop.send("Till/assigning", "show");
-        assert_eq!(shop.performed(), "0/0/theirs", "{rules}");
+        assert_eq!(shop.performed(), "0/0/theirs", "{rules:?}");
     }
 }
 
@@ -343,7 +343,7 @@ fn a_retry_asks_before_it_keeps_a_second_addition() {
         ("counting", json!({ "action": "resend" }), 2),
         ("countingEarly", undo, 1),
     ] {
-        let mut shop = Shop::new("requests", SCRIPT);
+        let mut shop = Shop::new(Rules::Current, SCRIPT);
         let instance = format!("Till/{method}");
         shop.fail(method);
         assert_eq!(shop.fix_and_retry(), "");
@@ -356,7 +356,7 @@ fn a_retry_asks_before_it_keeps_a_second_addition() {
 
 #[test]
 fn a_retry_does_not_cancel_what_its_method_has_started() {
-    let mut shop = Shop::new("requests", SCRIPT);
+    let mut shop = Shop::new(Rules::Current, SCRIPT);
     shop.send("Balance/job", "open");
     shop.fail("replacing");
     assert_eq!(shop.fix_and_retry(), "last");

@@ -41,7 +41,7 @@ export const SignIn = actor(class {
 
 #[test]
 fn a_method_finishes_or_is_reported_with_its_requests() {
-    let mut shop = Shop::new("requests", SCRIPT);
+    let mut shop = Shop::new(Rules::Current, SCRIPT);
     for (ending, performed) in [("wait", "refund"), ("return", ""), ("fail", "")] {
         let instance = format!("Order/{ending}");
         shop.start(&instance, ending);
@@ -63,7 +63,7 @@ fn a_method_finishes_or_is_reported_with_its_requests() {
 
 #[test]
 fn keep_changes_applies_only_to_deliberate_errors() {
-    let mut shop = Shop::new("requests", SCRIPT);
+    let mut shop = Shop::new(Rules::Current, SCRIPT);
     for method in ["kept", "discarded", "broken", "report"] {
         shop.send("SignIn/1", method);
     }
@@ -78,7 +78,7 @@ fn keep_changes_applies_only_to_deliberate_errors() {
 
 #[test]
 fn a_sleep_that_a_method_has_left_behind_is_reported() {
-    let mut shop = Shop::new("requests", SCRIPT);
+    let mut shop = Shop::new(Rules::Current, SCRIPT);
     shop.start("Order/1", "wait");
     shop.send("Order/1", "withdrawLater");
     assert!(shop.notes("Order/1").contains("had not awaited"));
@@ -91,7 +91,7 @@ fn a_method_that_cannot_succeed_becomes_a_dead_letter_and_frees_its_actor() {
         ("declined", "declined"),
         ("remind", "due time"),
     ] {
-        let mut shop = Shop::new("requests", SCRIPT);
+        let mut shop = Shop::new(Rules::Current, SCRIPT);
         shop.sandbox.services_mut().refused = vec!["card"];
         shop.send("Desk/1", method);
         let letters = query::dead_letters(shop.sandbox.state(), 0, 10).unwrap();

@@ -3,22 +3,28 @@
 mod called_bugs;
 mod dead_letters;
 mod ends;
-
-use std::collections::BTreeMap;
+mod stored;
 
 use cluster::Body;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::query;
 use sandbox::{Address, ExternalServices, Namespace, Sandbox, Settings};
 use serde_json::{Value, json};
-use vm::{BuildLimits, Data, Limits};
+use vm::{BuildLimits, Data, Limits, Source};
 
 const PRELUDE: &str = r#"
 import { FinalError, actor, allMethodsFinished, cancel, forEach, keepChanges, remote, saga, schedule, service, sleep, step, until, workflow } from "troupe";
 const bank = service("Bank");
 "#;
-const RULES: [&str; 2] = ["requests", "functions"];
+const RULES: [Rules; 2] = [Rules::Current, Rules::Stored];
 const MINUTE_MS: u64 = 60_000;
+
+#[derive(Clone, Copy, Debug)]
+enum Rules {
+    Current,
+    /// Those of a stored program that retries the functions of its steps.
+    Stored,
+}
 
 /// Performs every request of the form `bank.pay(NAME)`, except the `refused` names.
 #[derive(Default)]
@@ -57,15 +63,15 @@ struct Shop {
 }
 
 impl Shop {
-    fn new(rules: &str, script: &str) -> Shop {
-        let manifest = json!({ "edition": 3, "retries": rules }).to_string();
-        let files = BTreeMap::from([
-            ("troupe.project.json".to_owned(), manifest),
-            ("shop.js".to_owned(), [PRELUDE, script].concat()),
-        ]);
-        let program = compiler::compile_files("shop.js", &files, &BuildLimits::default())
-            .unwrap()
-            .program;
+    fn new(rules: Rules, script: &str) -> Shop {
+        let source = Source::new("shop.js", [PRELUDE, script].concat());
+        let program = match rules {
+            Rules::Current => {
+                let compiled = compiler::compile(&source, &BuildLimits::default());
+                compiled.unwrap().program
+            }
+            Rules::Stored => stored::program(&source),
+        };
         let mut sandbox = Sandbox::empty(Settings::default(), Bank::default()).unwrap();
         let names = Vec::from_iter(program.workers().map(|worker| worker.name.as_str()));
         sandbox.deploy(&program, &names).unwrap();

@@ -6,10 +6,12 @@ use cluster::dispatch::RequestEvent;
 use cluster::query::InstanceView;
 use sandbox::{ExternalServices, Sandbox};
 use transport::MessageId;
+use vm::Program;
 use vm::migration::{AcceptedRisks, Plan};
-use vm::{BuildLimits, Program};
 
 use crate::payments::random::Random;
+
+pub(crate) const ENTRY: &str = "orders.js";
 
 /// The clients act within this time.
 pub(crate) const ACTIVE_MS: u64 = 5_000;
@@ -25,24 +27,17 @@ pub(crate) trait TimedBank: ExternalServices {
     fn perform_next(&mut self) -> Option<(MessageId, RequestEvent)>;
 }
 
-/// Compiles `orders.js`, which may import the package `pay` with the source `library`.
-pub(crate) fn compile(script: &str, library: &str, other_files: &[(&str, &str)]) -> Program {
+/// Returns the files of a script, which may import the package `pay` with the source `library`.
+pub(crate) fn files(script: &str, library: &str) -> BTreeMap<String, String> {
     let files = [
-        ("orders.js", script),
+        (ENTRY, script),
         (
             "node_modules/pay/package.json",
             r#"{ "name": "pay", "type": "module" }"#,
         ),
         ("node_modules/pay/index.js", library),
     ];
-    let files: BTreeMap<String, String> = files
-        .iter()
-        .chain(other_files)
-        .map(|&(name, text)| (name.to_owned(), text.to_owned()))
-        .collect();
-    compiler::compile_files("orders.js", &files, &BuildLimits::default())
-        .unwrap_or_else(|error| panic!("{script}\n{:?}", error.diagnostics))
-        .program
+    BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text.to_owned())))
 }
 
 /// Adds a backup and its restore to a schedule, and repeats the actions that the restore loses.

@@ -36,6 +36,7 @@ mod restored_states;
 mod retried_calls;
 mod scripts;
 mod starts;
+mod stored;
 mod timers;
 mod unanswered;
 mod versions;

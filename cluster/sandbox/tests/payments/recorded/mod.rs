@@ -1,8 +1,9 @@
-//! The property test of edition 3. An operator settles every suspension truthfully, and the ledger must then be what the
+//! The property test of workflows and actors. An operator settles every suspension truthfully, and the ledger must then be what the
 //! author has intended, unless the run reports a side effect.
 
 mod bank;
 mod generate;
+mod stored;
 mod world;
 
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use cluster::record::{DisplayStatus, InstanceStatus};
 use super::{EXAMPLES_MAX, budget, setting};
 use bank::HOUR_MS;
 use generate::{IDS, Kind, Order};
-use world::World;
+use world::{Programs, World};
 
 const PROGRAMS_PER_SEED: u64 = 25;
 
@@ -116,20 +117,15 @@ fn describe(world: &World, at: usize) -> String {
 
 #[test]
 fn resent_requests_pay_as_intended() {
-    check(["requests", "requests"], 100);
+    let source = Programs {
+        scripts: u64::MAX,
+        first: world::compile,
+        fixed: world::compile,
+    };
+    check(source, 100);
 }
 
-#[test]
-fn edition_3_pays_as_intended_with_retried_functions() {
-    check(["functions", "functions"], 50);
-}
-
-#[test]
-fn edition_3_pays_as_intended_when_a_deploy_changes_the_rules() {
-    check(["functions", "requests"], 50);
-}
-
-fn check(retries: [&str; 2], default_programs: u64) {
+fn check(source: Programs, default_programs: u64) {
     let programs = setting("TROUPE_TEST_CASES").unwrap_or(default_programs);
     let (mut counts, mut examples) = (
         BTreeMap::<Verdict, u64>::new(),
@@ -137,7 +133,7 @@ fn check(retries: [&str; 2], default_programs: u64) {
     );
     let (mut correct, mut needless, mut suspended, mut migrated) = (0, 0, 0, [0; 2]);
     for seed in budget::seeds(programs.div_ceil(PROGRAMS_PER_SEED)) {
-        let world = World::run(seed, PROGRAMS_PER_SEED, retries);
+        let world = World::run(seed, PROGRAMS_PER_SEED, source);
         migrated = [0, 1].map(|at| migrated[at] + world.migrated[at]);
         for (at, order) in world.orders.iter().enumerate() {
             let verdict = judge(&world, at, order);

@@ -9,7 +9,7 @@ use cluster::query::{self, InstanceView};
 use cluster::record::{DisplayStatus, InstanceStatus};
 use sandbox::{Address, Backup, Event, Namespace, Sandbox, Settings};
 use serde_json::{Value, json};
-use vm::{Data, Program};
+use vm::{BuildLimits, Data, Program};
 
 use super::super::driver::{self, ACTIVE_MS};
 use super::super::random::Random;
@@ -47,13 +47,28 @@ pub(super) struct World {
     pub migrated: [u64; 2],
 }
 
-fn compile(text: &str, retries: &str) -> Program {
-    let manifest = json!({ "edition": 3, "retries": retries }).to_string();
-    let files = [
-        ("troupe.project.json", manifest.as_str()),
-        ("parts.js", include_str!("parts.js")),
-    ];
-    driver::compile(text, include_str!("library.js"), &files)
+/// Turns the files of a script into a program.
+pub(super) type Compile = fn(BTreeMap<String, String>) -> Program;
+
+/// How a test gets its programs.
+#[derive(Clone, Copy)]
+pub(super) struct Programs {
+    /// The number of different scripts, which the seeds take in turn.
+    pub scripts: u64,
+    pub first: Compile,
+    pub fixed: Compile,
+}
+
+pub(super) fn compile(files: BTreeMap<String, String>) -> Program {
+    compiler::compile_files(driver::ENTRY, &files, &BuildLimits::default())
+        .unwrap_or_else(|error| panic!("{}\n{:?}", files[driver::ENTRY], error.diagnostics))
+        .program
+}
+
+fn files(script: &str) -> BTreeMap<String, String> {
+    let mut files = driver::files(script, include_str!("library.js"));
+    files.insert("parts.js".to_owned(), include_str!("parts.js").to_owned());
+    files
 }
 
 fn schedule(random: &mut Random, orders: &[Order]) -> Vec<(u64, Action)> {
@@ -83,12 +98,14 @@ fn schedule(random: &mut Random, orders: &[Order]) -> Vec<(u64, Action)> {
 }
 
 impl World {
-    /// `retries` has the rules of the script and of its fix.
-    pub(super) fn run(seed: u64, count: u64, retries: [&str; 2]) -> World {
-        let mut random = Random(seed);
+    pub(super) fn run(seed: u64, count: u64, programs: Programs) -> World {
+        let mut random = Random(seed % programs.scripts);
         let orders: Vec<Order> = (1..=count)
             .map(|number| generate::order(&mut random, number))
             .collect();
+        if seed >= programs.scripts {
+            random = Random(seed);
+        }
         let (script, settings) = (
             generate::script(&orders),
             Settings {
@@ -106,8 +123,8 @@ impl World {
         let mut world = World {
             sandbox: Sandbox::empty(settings, bank).unwrap(),
             programs: [
-                compile(&script, retries[0]),
-                compile(&fixed.replace("=> {", "=> { String();"), retries[1]),
+                (programs.first)(files(&script)),
+                (programs.fixed)(files(&fixed.replace("=> {", "=> { String();"))),
             ],
             orders,
             backup: None,

@@ -1,4 +1,4 @@
-//! Tests standard programs in a shard: their semantics version, and the replies of class workers to clients.
+//! Tests actors in a shard: their replies to clients.
 
 use super::scripts::{bench, body, deploy, states};
 use super::*;
@@ -6,10 +6,10 @@ use crate::engine::script::ScriptEngine;
 use crate::entries::command::DeadLetterRequest;
 use crate::message::error_fields;
 use crate::replay::Replay;
-use vm::Semantics;
 
 const COUNTER: &str = "
-export const Counter = act(class {
+import { actor, sleep } from 'troupe';
+export const Counter = actor(class {
   total = 0;
   add(amount) { return this.total += amount; }
   async slow() { await sleep(10); return this.total; }
@@ -38,25 +38,6 @@ fn reply(bench: &Bench, sent: &Outcome) -> Option<String> {
     let reply = query::reply(bench.shard.store(), receipt(sent.clone()).message).unwrap()?;
     let reply = reply.data().unwrap();
     Some(error_fields(&reply).unwrap_or(reply).to_json())
-}
-
-#[test]
-fn a_standard_program_needs_semantics_4() {
-    let compiled = compiler::compile(
-        &vm::Source::new("a.js", COUNTER),
-        &vm::BuildLimits::default(),
-    );
-    let program = bytes::Bytes::from(compiled.unwrap().program.encode());
-    let inspected = crate::program::inspect(&program, Semantics::new(3));
-    assert_eq!(inspected.err().unwrap().code, "E-semantics");
-    assert!(crate::program::inspect(&program, Semantics::new(4)).is_ok());
-
-    let mut bench = bench(&[]);
-    let install = Command::Install(Install { program });
-    bench.one(Command::SetSemantics(Semantics::new(3)));
-    assert_eq!(rejection(bench.one(install.clone())).code, "E-semantics");
-    bench.one(Command::SetSemantics(Semantics::new(4)));
-    assert_eq!(bench.one(install), Outcome::Done);
 }
 
 #[test]

@@ -105,8 +105,8 @@ export const Loud = act(() => withState(() => 2000000, n => whileLoop(() => wait
 #[test]
 fn unhandled_rejections_with_large_values_stop_no_shard() {
     let source = "
-'use edition 2';
-export const Loud = act(class {
+import { actor } from 'troupe';
+export const Loud = actor(class {
   reject() { const error = new Error('x'.repeat(2e6)); for (let n = 0; n < 10; n++) Promise.reject(error); }
 });
 ";

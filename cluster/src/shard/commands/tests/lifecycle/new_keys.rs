@@ -9,6 +9,7 @@ use crate::entries::command::{Erase, EraseStep, RestartRequest};
 use crate::entries::dispatch::{RequestEvent, ServiceReport};
 use crate::replay::Replay;
 use crate::shard::commands::tests::scripts::body;
+use crate::shard::commands::tests::stored;
 
 const DAY_MS: u64 = 24 * HOUR_MS;
 /// 29 February 1972.
@@ -183,7 +184,7 @@ fn each_month_and_cluster_has_new_keys_that_a_restore_repeats() {
 
 #[test]
 fn an_upgrade_keeps_the_keys_of_existing_namespaces() {
-    let program = compile(SOURCE);
+    let program = stored::program(SOURCE, Semantics::new(6));
     let mut old = cluster(&program, 1, Semantics::new(6));
     let mut upgraded = restored(&old);
     let keys = PAYMENTS.map(|pay| pay(&mut old));
@@ -248,7 +249,7 @@ fn a_rejection_a_random_key_and_edition_2_count_no_round() {
     bench.advance(2 * DAY_MS);
     assert_eq!(send(&mut bench, uuid), first);
 
-    let program = compile(EDITION_2);
+    let program = stored::program(EDITION_2, Semantics::new(6));
     let released = send(&mut cluster(&program, 1, Semantics::new(6)), "payout");
     let mut bench = cluster(&program, 2, LATEST);
     for _ in 0..2 {

@@ -3,9 +3,9 @@
 use cluster::query::InstanceView;
 use cluster::record::{DisplayStatus, InstanceStatus};
 
-use crate::payments::bank::Account;
-use crate::payments::generate::{Intent, Order, Payment};
-use crate::payments::world::{Action, World};
+use crate::payments::stored::bank::Account;
+use crate::payments::stored::generate::{Intent, Order, Payment};
+use crate::payments::stored::world::{Action, World};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Verdict {

@@ -1,6 +1,8 @@
 //! Ordinary programs that must run as their authors intend, or else stop or report a problem.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod stored;
+
+use std::collections::BTreeSet;
 
 use cluster::Body;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
@@ -9,7 +11,7 @@ use cluster::record::DisplayStatus;
 use sandbox::{Address, ExternalServices, Namespace, Sandbox, Settings};
 use serde_json::{Value, json};
 use vm::migration::{AcceptedRisks, Plan};
-use vm::{BuildLimits, Data, Limits, Program};
+use vm::{BuildLimits, Data, Limits, Program, Source};
 
 const PRELUDE: &str = r#"
 import { actor, remote, saga, service, sleep, step, until, workflow } from "troupe";
@@ -65,14 +67,15 @@ fn address(text: &str) -> Address {
     Address::parse(Namespace::default(), text).unwrap()
 }
 
-fn deploy(sandbox: &mut Sandbox<Bank>, script: &str, manifest: Option<&str>) -> Program {
-    let mut files = BTreeMap::from([("shop.js".to_owned(), [PRELUDE, script].concat())]);
-    files.extend(manifest.map(|text| ("troupe.project.json".to_owned(), text.to_owned())));
-    let compiled = compiler::compile_files("shop.js", &files, &BuildLimits::default());
-    let program = compiled.unwrap().program;
+fn compile(script: &str) -> Program {
+    let source = Source::new("shop.js", [PRELUDE, script].concat());
+    let compiled = compiler::compile(&source, &BuildLimits::default());
+    compiled.unwrap().program
+}
+
+fn deploy(sandbox: &mut Sandbox<Bank>, program: &Program) {
     let names = Vec::from_iter(program.workers().map(|worker| worker.name.as_str()));
-    sandbox.deploy(&program, &names).unwrap();
-    program
+    sandbox.deploy(program, &names).unwrap();
 }
 
 /// A sandbox in which `Order/1` has started.
@@ -83,12 +86,12 @@ struct Shop {
 
 impl Shop {
     fn start(script: &str) -> Shop {
-        Shop::with_manifest(script, None)
+        Shop::of(compile(script))
     }
 
-    fn with_manifest(script: &str, manifest: Option<&str>) -> Shop {
+    fn of(program: Program) -> Shop {
         let mut sandbox = Sandbox::empty(Settings::default(), Bank::default()).unwrap();
-        let program = deploy(&mut sandbox, script, manifest);
+        deploy(&mut sandbox, &program);
         sandbox
             .start_once(&address("Order/1"), Data::Undefined)
             .unwrap();
@@ -121,21 +124,23 @@ impl Shop {
 }
 
 /// The payouts differ only in a header, and the client retries the first one after it has sent the others.
-/// The script has no manifest, and so keeps the rules that guess.
+const PAYOUTS: &str = r#"
+async function post(account) {
+  const response = await fetch("http://bank/payouts", { method: "POST", headers: { account }, body: '{"amount":500}' });
+  if (!response.ok) throw new Error(`status ${response.status}`);
+}
+const payOut = account => post(account).catch(() => sleep("5s").then(() => post(account)));
+export const Order = workflow(async () => step("bonus", () =>
+  Promise.all(["ann", "bob", "cy"].map((account, at) => sleep(at * 1500).then(() => payOut(account))))));
+"#;
+
 #[test]
-fn a_retried_function_reports_that_it_has_confused_similar_requests() {
-    let shop = Shop::start(
-        r#"
-        async function post(account) {
-          const response = await fetch("http://bank/payouts", { method: "POST", headers: { account }, body: '{"amount":500}' });
-          if (!response.ok) throw new Error(`status ${response.status}`);
-        }
-        const payOut = account => post(account).catch(() => sleep("5s").then(() => post(account)));
-        export const Order = workflow(async () => step("bonus", () =>
-          Promise.all(["ann", "bob", "cy"].map((account, at) => sleep(at * 1500).then(() => payOut(account))))));
-        "#,
-    );
-    assert!(shop.reports_a_problem(), "{}", shop.ledger());
+fn similar_requests_are_not_confused() {
+    let shop = Shop::start(PAYOUTS);
+    let mut paid = shop.sandbox.services().ledger.clone();
+    paid.sort();
+    assert_eq!(paid, ["ann", "bob", "cy"]);
+    assert!(!shop.reports_a_problem());
 }
 
 #[test]
@@ -191,11 +196,8 @@ export const Order = workflow(class {
 #[test]
 fn a_renamed_method_suspends_waiting_workflows_with_nothing_undone() {
     let mut shop = Shop::start(REWARDED_ORDER);
-    let renamed = deploy(
-        &mut shop.sandbox,
-        &REWARDED_ORDER.replace("reward(", "addPoints("),
-        None,
-    );
+    let renamed = compile(&REWARDED_ORDER.replace("reward(", "addPoints("));
+    deploy(&mut shop.sandbox, &renamed);
     let plan = Plan::new(
         &shop.program,
         &renamed,
@@ -216,7 +218,7 @@ fn a_renamed_method_suspends_waiting_workflows_with_nothing_undone() {
 #[test]
 fn a_bug_in_an_actor_suspends_its_caller_with_nothing_undone() {
     let script = REWARDED_ORDER.replace("+= points", "+= points.bonus.factor");
-    let mut shop = Shop::with_manifest(&script, Some(r#"{ "edition": 3, "retries": "requests" }"#));
+    let mut shop = Shop::start(&script);
     shop.send("ship");
     assert_eq!(shop.order().display_status(), DisplayStatus::Suspended);
     assert_eq!(shop.ledger(), "charge");

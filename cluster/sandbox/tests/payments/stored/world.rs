@@ -9,10 +9,11 @@ use sandbox::{Address, Backup, Event, Namespace, Sandbox, Settings};
 use vm::Semantics;
 use vm::{Data, Program};
 
-use crate::payments::bank::Bank;
 use crate::payments::driver::{self, ACTIVE_MS};
-use crate::payments::generate::{BUG, Script};
 use crate::payments::random::Random;
+use crate::payments::stored::bank::Bank;
+use crate::payments::stored::generate::Script;
+use crate::payments::stored::versions::Version;
 
 const END_MS: u64 = 1_000 * 24 * 60 * 60 * 1000;
 
@@ -32,6 +33,7 @@ pub(crate) struct World {
     pub sandbox: Sandbox<Bank>,
     /// The script, and its fix once that is needed.
     programs: Vec<Program>,
+    semantics: Semantics,
     pub actions: Vec<(u64, Action)>,
     backup: Option<(Backup, BTreeSet<u64>)>,
     /// The period that a restore has discarded.
@@ -43,12 +45,6 @@ pub(crate) struct World {
     pub migrated: [u64; 2],
     /// The key of each request, in order.
     pub keys: Vec<vm::StepKey>,
-    /// The snapshots of all instances after each action.
-    pub snapshots: blake3::Hasher,
-}
-
-fn compile(text: &str) -> Program {
-    driver::compile(text, include_str!("library.js"), &[])
 }
 
 fn schedule(random: &mut Random, orders: usize) -> Vec<(u64, Action)> {
@@ -82,7 +78,8 @@ impl World {
         };
         let mut world = World {
             sandbox: Sandbox::empty(settings, Bank::new(seed)).unwrap(),
-            programs: vec![compile(&script.lines.join("\n"))],
+            programs: vec![Version::First.program(&script, semantics)],
+            semantics,
             actions: schedule(&mut Random(seed.rotate_left(32)), script.orders.len()),
             script,
             backup: None,
@@ -91,14 +88,13 @@ impl World {
             resumed: 0,
             migrated: [0; 2],
             keys: Vec::new(),
-            snapshots: blake3::Hasher::new(),
         };
         if migrates {
             world
                 .actions
                 .push((Random(seed).below(ACTIVE_MS), Action::Migrate));
             world.actions.sort_by_key(|(at_ms, _)| *at_ms);
-            world.programs.push(compile(&world.refactored()));
+            world.programs.push(world.refactored());
         }
         // Both are slow.
         if seed.is_multiple_of(16) {
@@ -109,9 +105,6 @@ impl World {
         for (at_ms, action) in world.actions.clone() {
             world.advance(at_ms);
             world = world.act(action, at_ms);
-            for snapshot in world.instances().into_iter().flat_map(|view| view.snapshot) {
-                world.snapshots.update(&snapshot);
-            }
         }
         // The operator looks again after a minute, and after each month.
         let months = (1..8).map(|month| month * 31 * 24 * 60 * 60 * 1000);
@@ -161,25 +154,14 @@ impl World {
         self
     }
 
-    /// Returns the fixed script with edits that make a replay necessary. A renamed step derives other keys, which is
-    /// harmless unless it has a `key` or a restore repeats it.
-    fn refactored(&self) -> String {
-        let restores = self
-            .actions
-            .iter()
-            .any(|(_, action)| matches!(action, Action::Restore));
-        let lines = self.script.lines.iter().map(|line| {
-            if restores || line.contains("key") || line.contains("const For") {
-                line.clone()
-            } else {
-                line.replace("step('", "step('new ")
-            }
-        });
-        Vec::from_iter(lines)
-            .join("\n")
-            .replace(BUG[0], BUG[1])
-            .replace("=> {", "=> { String();")
-            .replace("buy() {", "buy() { String();")
+    fn refactored(&self) -> Program {
+        let mut actions = self.actions.iter();
+        let version = if actions.any(|(_, action)| matches!(action, Action::Restore)) {
+            Version::Refactored
+        } else {
+            Version::Renamed
+        };
+        version.program(&self.script, self.semantics)
     }
 
     fn migrate(&mut self) {
@@ -207,9 +189,8 @@ impl World {
                 continue;
             }
             if self.programs.len() == 1 {
-                self.programs.push(compile(
-                    &self.script.lines.join("\n").replace(BUG[0], BUG[1]),
-                ));
+                self.programs
+                    .push(Version::Fixed.program(&self.script, self.semantics));
             }
             driver::deploy(&mut self.sandbox, &self.programs[1]);
             let plan = driver::plan(&self.programs, &view);

@@ -1,4 +1,6 @@
-//! Tests suspended runs, problem groups and recorded semantics versions with real scripts.
+//! Tests suspended runs and problem groups with real scripts.
+
+mod stored;
 
 use cluster::dispatch::{Dispatch, RequestEvent};
 use cluster::engine::script::ScriptEngine;
@@ -9,6 +11,8 @@ use sandbox::testing::Script;
 use sandbox::{
     Address, ExternalServices, InjectedMessage, Namespace, Sandbox, SandboxError, Settings, Status,
 };
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use vm::Semantics;
 use vm::migration::{AcceptedRisks, Plan};
 use vm::{Data, Intent, Limits, Program};
@@ -31,14 +35,23 @@ impl ExternalServices for Bank {
 struct Case {
     sandbox: Sandbox<Bank>,
     source: String,
+    compile: Compile,
     at: Address,
 }
 
-fn compile(source: &str, bug: &str) -> std::sync::Arc<Program> {
-    Script::compile("w.js", &source.replace("BUG", bug))
-        .unwrap()
-        .program()
-        .clone()
+/// Returns the program of a script in which `BUG` is replaced by an expression.
+type Compile = fn(&str, &str) -> Arc<Program>;
+
+fn compile(source: &str, bug: &str) -> Arc<Program> {
+    let imports = "import { FinalError, actor, call, saga, sleep, spawn, step, until, workflow } from 'troupe';";
+    let text = format!("{imports} {}", source.replace("BUG", bug));
+    // A test asks for each of its programs many times.
+    static PROGRAMS: Mutex<BTreeMap<String, Arc<Program>>> = Mutex::new(BTreeMap::new());
+    let mut programs = PROGRAMS.lock().unwrap();
+    let program = programs
+        .entry(text)
+        .or_insert_with_key(|text| Script::compile("w.js", text).unwrap().program().clone());
+    Arc::clone(program)
 }
 
 const BUG: &str = "[][0].length";
@@ -46,13 +59,11 @@ const FIX: &str = "[].length";
 
 impl Case {
     fn new(worker: &str) -> Case {
-        Case::under(
-            vm::semantics::LATEST,
-            format!("'use edition 2'; export const W = act({worker});"),
-        )
+        let source = format!("export const W = {worker};");
+        Case::under(vm::semantics::LATEST, source, compile)
     }
 
-    fn under(semantics: Semantics, source: String) -> Case {
+    fn under(semantics: Semantics, source: String, compile: Compile) -> Case {
         let mut sandbox = Sandbox::empty(
             Settings {
                 semantics,
@@ -73,8 +84,13 @@ impl Case {
         Case {
             sandbox,
             source,
+            compile,
             at,
         }
+    }
+
+    fn program(&self, bug: &str) -> Arc<Program> {
+        (self.compile)(&self.source, bug)
     }
 
     fn send(&mut self, at_ms: u64, json: &str) {
@@ -101,18 +117,12 @@ impl Case {
 
     fn deploy(&mut self, new: &Program) -> Plan {
         self.sandbox.deploy(new, &["W"]).unwrap();
-        Plan::new(
-            &compile(&self.source, BUG),
-            new,
-            "W",
-            AcceptedRisks::default(),
-        )
-        .unwrap()
+        Plan::new(&self.program(BUG), new, "W", AcceptedRisks::default()).unwrap()
     }
 
     fn fix(&mut self) {
         assert_eq!(self.status(), DisplayStatus::Suspended);
-        let plan = self.deploy(&compile(&self.source, FIX));
+        let plan = self.deploy(&self.program(FIX));
         self.sandbox.resume(&self.at, Some(&plan)).unwrap();
         self.verify();
     }
@@ -171,75 +181,88 @@ impl Case {
     }
 }
 
-const SAGA: &str = "async () => saga(async undo => {
-    undo(() => call(Bank, 'refund'));
-    await call(Bank, 'charge');
+const SAGA: &str = "workflow(async () => saga(async () => {
+    await step('charge', () => call('Bank', 'charge'), { undo: () => call('Bank', 'refund') });
     const total = BUG;
-    await call(Bank, 'ship');
+    await call('Bank', 'ship');
     return total;
-})";
+}))";
+
+const WAKE: &str = r#"{ "type": "wake" }"#;
 
 #[test]
 fn each_kind_of_input_is_kept_through_a_failover_and_delivered_again() {
     for (wait, ledger) in [
         ("", "ship"),
         ("await sleep(5);", "ship"),
-        ("await receive();", "ship"),
-        ("await call(Bank, 'charge');", "charge ship"),
+        ("await until(() => this.isAwake);", "ship"),
+        ("await call('Bank', 'charge');", "charge ship"),
     ] {
         let mut case = Case::new(&format!(
-            "async () => {{ {wait} const n = BUG; await call(Bank, 'ship'); return n; }}, {{ idle: '1s' }}"
+            "workflow(class {{
+                async run() {{ {wait} const n = BUG; await call('Bank', 'ship'); return n; }}
+                wake() {{ this.isAwake = true; }}
+            }})"
         ));
-        if wait.contains("receive") {
-            case.send(1, "1");
+        if wait.contains("until") {
+            case.send(1, WAKE);
         }
-        case.sandbox.advance(60_000).unwrap();
-        case.sandbox = case.sandbox.fail_over().unwrap();
-        case.sandbox.resume(&case.at, None).unwrap();
-        assert_eq!(case.problems(), ["suspended"], "{wait}");
-        let counts = query::instance_counts(case.sandbox.state(), None, None)
-            .unwrap()
-            .unwrap();
-        assert!(
-            counts[0]
-                .1
-                .all()
-                .all(|(status, count)| count == u64::from(status == DisplayStatus::Suspended))
-        );
-        let kept = case.history().pop().unwrap().1.stamp.id;
-        case.fix();
-        assert_eq!(
-            (case.result().as_str(), case.ledger().as_str()),
-            ("0", ledger)
-        );
-        assert!(
-            case.history()
-                .iter()
-                .any(|(_, step)| step.stamp.id == kept && step.outcome == TurnOutcome::Waiting)
-        );
-        assert!(case.problems().is_empty());
-        assert!(
-            query::dead_letters(case.sandbox.state(), 0, 9)
-                .unwrap()
-                .is_empty()
-        );
+        assert_input_is_kept(case, ledger);
     }
+}
+
+#[track_caller]
+fn assert_input_is_kept(mut case: Case, ledger: &str) {
+    case.sandbox.advance(60_000).unwrap();
+    case.sandbox = case.sandbox.fail_over().unwrap();
+    case.sandbox.resume(&case.at, None).unwrap();
+    assert_eq!(case.problems(), ["suspended"], "{}", case.source);
+    let counts = query::instance_counts(case.sandbox.state(), None, None)
+        .unwrap()
+        .unwrap();
+    assert!(
+        counts[0]
+            .1
+            .all()
+            .all(|(status, count)| count == u64::from(status == DisplayStatus::Suspended))
+    );
+    let kept = case.history().pop().unwrap().1.stamp.id;
+    case.fix();
+    assert_eq!(
+        (case.result().as_str(), case.ledger().as_str()),
+        ("0", ledger)
+    );
+    assert!(
+        case.history()
+            .iter()
+            .any(|(_, step)| step.stamp.id == kept && step.outcome == TurnOutcome::Waiting)
+    );
+    assert!(case.problems().is_empty());
+    assert!(
+        query::dead_letters(case.sandbox.state(), 0, 9)
+            .unwrap()
+            .is_empty()
+    );
 }
 
 #[test]
 fn held_inputs_keep_their_order() {
-    let worker = "async () => {
-        const seen = [];
-        const all = Promise.all([
-            call(Bank, 'slow').then(() => seen.push('reply')),
-            sleep(50).then(() => seen.push('timer')),
-            receive().then(() => seen.push('message')),
-        ]);
-        await sleep(1);
-        seen.push(BUG);
-        await all;
-        return seen.join();
-    }";
+    let worker = "workflow(class {
+        seen = [];
+        wake() { this.seen.push('message'); }
+        async run() {
+            const { seen } = this;
+            const all = Promise.all([
+                call('Bank', 'slow').then(() => seen.push('reply')),
+                sleep(50).then(() => seen.push('timer')),
+                until(() => seen.includes('message')),
+            ]);
+            await sleep(1);
+            seen.push(BUG);
+            await all;
+            return seen.join();
+        }
+    })";
     for (message_ms, reply_ms, order) in [
         (10, 20, "message,reply,timer"),
         (10, 60, "message,timer,reply"),
@@ -251,7 +274,7 @@ fn held_inputs_keep_their_order() {
         let mut case = Case::new(worker);
         for ms in (10..100).step_by(10) {
             if ms == message_ms {
-                case.send(ms, "1");
+                case.send(ms, WAKE);
             }
             if ms == reply_ms {
                 case.report(ms, RequestEvent::Answer(None));
@@ -266,10 +289,7 @@ fn held_inputs_keep_their_order() {
 #[test]
 fn a_migration_alone_or_a_refused_one_leaves_the_run_suspended() {
     let mut case = Case::new(SAGA);
-    let other = case.deploy(&compile(
-        "'use edition 2'; export const W = act(async () => 1);",
-        FIX,
-    ));
+    let other = case.deploy(&compile("export const W = workflow(async () => 1);", FIX));
     let before = case.view();
     let refused = case.sandbox.resume(&case.at, Some(&other));
     assert!(
@@ -277,10 +297,10 @@ fn a_migration_alone_or_a_refused_one_leaves_the_run_suspended() {
     );
     assert_eq!(case.view(), before);
 
-    let plan = case.deploy(&compile(&case.source, FIX));
+    let plan = case.deploy(&case.program(FIX));
     assert_eq!(
         case.sandbox
-            .migrate(&case.at, &compile(&case.source, BUG), &plan)
+            .migrate(&case.at, &case.program(BUG), &plan)
             .unwrap(),
         1
     );
@@ -291,7 +311,16 @@ fn a_migration_alone_or_a_refused_one_leaves_the_run_suspended() {
 
 #[test]
 fn a_cancel_undoes_the_steps_and_a_kill_or_restart_reports_them() {
-    let mut cancelled = Case::new(SAGA);
+    check_stops(|| Case::new(SAGA));
+
+    let mut unstarted = Case::new("workflow(async () => BUG)");
+    unstarted.sandbox.stop(&unstarted.at, true).unwrap();
+    assert_eq!(unstarted.view().error.unwrap().code, vm::CANCELLED);
+}
+
+/// `start` gives a run that has charged in a saga, and is suspended before it ships.
+fn check_stops(start: fn() -> Case) {
+    let mut cancelled = start();
     cancelled.sandbox.stop(&cancelled.at, true).unwrap();
     assert_eq!(
         (cancelled.status(), cancelled.ledger().as_str()),
@@ -300,7 +329,7 @@ fn a_cancel_undoes_the_steps_and_a_kill_or_restart_reports_them() {
     assert!(cancelled.problems().is_empty());
     cancelled.verify();
 
-    let mut killed = Case::new(SAGA);
+    let mut killed = start();
     killed.sandbox.stop(&killed.at, false).unwrap();
     assert_eq!(
         (killed.ledger().as_str(), killed.problems()[0]),
@@ -312,23 +341,19 @@ fn a_cancel_undoes_the_steps_and_a_kill_or_restart_reports_them() {
         "problems expire with their instance"
     );
 
-    let mut restarted = Case::new(SAGA);
-    restarted.deploy(&compile(&restarted.source, FIX));
+    let mut restarted = start();
+    restarted.deploy(&restarted.program(FIX));
     restarted.sandbox.restart(&restarted.at).unwrap();
     assert_eq!(
         (restarted.ledger().as_str(), restarted.problems()[0]),
         ("charge charge ship", "unresolved")
     );
-
-    let mut unstarted = Case::new("async () => BUG");
-    unstarted.sandbox.stop(&unstarted.at, true).unwrap();
-    assert_eq!(unstarted.view().error.unwrap().code, vm::CANCELLED);
 }
 
 #[test]
-fn a_class_continues_its_handler_and_then_its_mailbox() {
+fn an_actor_continues_its_method_and_then_its_mailbox() {
     let mut case = Case::new(
-        "class { async pay(n) { await call(Bank, n); const more = BUG; await call(Bank, n * 10 + more); } }",
+        "actor(class { async pay(n) { await call('Bank', n); const more = BUG; await call('Bank', n * 10 + more); } })",
     );
     case.send(1, r#"{ "type": "pay", "args": [1] }"#);
     case.send(2, r#"{ "type": "pay", "args": [2] }"#);
@@ -342,8 +367,9 @@ fn a_class_continues_its_handler_and_then_its_mailbox() {
 
 #[test]
 fn a_failed_handler_is_a_fact_a_problem_and_a_dead_letter() {
-    let mut case =
-        Case::new("class { async pay() { await call(Bank, 1); throw new Error('no'); } }");
+    let mut case = Case::new(
+        "actor(class { async pay() { await call('Bank', 1); throw new FinalError('no'); } })",
+    );
     case.send(1, r#"{ "type": "pay" }"#);
     let facts: Vec<Fact> = case
         .history()
@@ -368,9 +394,9 @@ fn a_failed_handler_is_a_fact_a_problem_and_a_dead_letter() {
 
 #[test]
 fn a_test_fixes_a_child_while_its_parent_waits() {
-    let source = "'use edition 2';
-        const Child = act(async () => { await sleep(1); return BUG; });
-        export const W = act(async () => 1 + await spawn(Child, {}, { result: true }));";
+    let source = "
+        const Child = workflow(async () => { await sleep(1); return BUG; });
+        export const W = workflow(async () => 1 + await spawn(Child));";
     let mut worker = Script::of(compile(source, BUG)).start().unwrap();
     worker.advance(1000).unwrap();
     assert_eq!(
@@ -382,43 +408,4 @@ fn a_test_fixes_a_child_while_its_parent_waits() {
         .unwrap();
     assert_eq!(worker.result(), Some(1.into()));
     assert!(worker.resume(None).is_err());
-}
-
-#[test]
-fn a_turn_without_effects_is_replayed_under_its_own_semantics() {
-    let source = "export const W = act(() => withState(() => 0, state => whileLoop(() => waitFor(m => true, m =>
-        modifyState(state, () => { try { return 'a'.includes(/a/); } catch (error) { return error.message; } })))));";
-    let states = [2, 3, 4, 5].map(|semantics| {
-        let mut case = Case::under(Semantics::new(semantics), source.to_owned());
-        case.send(1, "1");
-        assert_eq!(
-            *case.history()[1].1.details.semantics.end(),
-            Semantics::new(semantics)
-        );
-        case.verify();
-        query::open_states(&compile(source, BUG), &case.view()).unwrap()
-    });
-    assert_ne!(
-        states[1], states[3],
-        "the versions word this error differently"
-    );
-}
-
-#[test]
-fn an_edition_needs_semantics_5() {
-    let mut sandbox = Sandbox::empty(
-        Settings {
-            semantics: Semantics::new(4),
-            ..Settings::default()
-        },
-        Bank::default(),
-    )
-    .unwrap();
-    let deployed = sandbox.deploy(
-        &compile("'use edition 2'; export const W = act(async () => 1);", FIX),
-        &["W"],
-    );
-    assert!(
-        matches!(deployed, Err(SandboxError::Refused(refusal)) if refusal.code == "E-semantics")
-    );
 }

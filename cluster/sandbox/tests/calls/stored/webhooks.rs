@@ -11,7 +11,7 @@ fn only_new_steps_use_the_new_secret() {
       for (const key of ['old', 'new', 'old'])
         await call(Http, { url: 'http://localhost', webhook: 'to' }, { key, timeout: 100, otherwise: 0 });
     })";
-    let mut world = World::with(Semantics::new(4), &[(1, script)], |_| Some(working(1000)));
+    let mut world = World::stored_under(Semantics::new(4), &[(1, script)], |_| Some(working(1000)));
     let revealed = webhook_secrets(world.sandbox.state()).unwrap();
     world.sandbox.upgrade(Semantics::new(5)).unwrap();
     world.at(100);
