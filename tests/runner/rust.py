@@ -83,8 +83,8 @@ PATTERNS = {
         "/cluster_simulation one_seed",
         "bench::command_trees_are_measured_without_an_edition",
         "every_acknowledged_add_survives_faults_and_is_applied_once_by_a_tree",
-        "payments::edition_2_pays_as_intended",
-        "no_run_of_an_earlier_edition_moves_wrongly",
+        "payments::stored::edition_2_pays_as_intended",
+        "migrations::stored::no_async_worker_moves_wrongly",
         # These test the oracles and generators of other tests.
         "simulation::runs_apply_every_kind_of_command",
         "simulation::seeded_bugs_are_caught",
@@ -107,10 +107,10 @@ PATTERNS = {
         "compiler/unit fuzz::",
         "compiler/unit tests::resume::",
         "language::snapshots::",
-        # The generated programs of earlier editions and retry rules.
+        # The generated trees and stored programs.
         "tests/suites side_effects::",
-        "payments::edition_",
-        "payments::recorded::edition_",
+        "payments::stored::edition_",
+        "payments::recorded::stored::",
         # These test the oracles of other tests.
         "::the_oracle_finds",
     ],
@@ -118,7 +118,8 @@ PATTERNS = {
 
 # The tests that try new seeds for TROUPE_TEST_SECONDS, or larger sizes if it is set.
 RANDOMIZED = re.compile(
-    r"/cluster_simulation seeds|/suites (simulation|side_effects|differential|migrations|payments)::|stored_tasks::"
+    r"/cluster_simulation seeds|/suites (simulation|side_effects|differential|migrations|payments)::"
+    r"|stored_runs::|stored::formats::"
 )
 
 

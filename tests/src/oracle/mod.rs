@@ -35,7 +35,7 @@ export const Tally = actor(class {
 }, { key: m => m.counter });
 "#;
 
-/// The same worker as a declarative tree of edition 1.
+/// The same worker as a command tree.
 pub const TREE_WORKER: &str = r#"
 export const Tally = act(() =>
   withState(() => ({ total: 0, ids: [] }), tally =>

@@ -1,23 +1,26 @@
 //! Compiles and deploys `workers.js`.
 
-use std::collections::BTreeMap;
-
 use cluster::command::{Activate, Install};
 use cluster::limits::ShardLimits;
 use cluster::{Command, ProgramId};
+use stored_programs::Sources;
 use transport::Namespace;
 use vm::Semantics;
 
 use super::scenario::{CATALOG, Retries};
+use crate::checkouts::programs;
 
 const SCRIPT: &str = "workers.js";
 
 /// `client` defines the function `request`, through which the script reaches the receiver.
-pub(crate) fn compile(client: &str, _: Retries, _: Semantics) -> vm::Program {
-    let files = BTreeMap::from([(SCRIPT.to_owned(), super::read_file(SCRIPT) + client)]);
-    compiler::compile_files(SCRIPT, &files, &vm::BuildLimits::default())
-        .unwrap_or_else(|rejected| panic!("{:?}", rejected.diagnostics))
-        .program
+pub(crate) fn compile(client: &str, retries: Retries, semantics: Semantics) -> vm::Program {
+    let text = super::read_file(SCRIPT) + client;
+    match retries {
+        Retries::Requests => programs::compile(SCRIPT, &text),
+        Retries::Functions => Sources::script(SCRIPT, &text)
+            .for_semantics(semantics)
+            .program("accepted-work"),
+    }
 }
 
 /// Returns the commands that prepare a shard.

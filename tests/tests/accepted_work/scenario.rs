@@ -51,6 +51,7 @@ impl Scenario {
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Retries {
     Requests,
+    /// Only stored programs have these.
     Functions,
 }
 

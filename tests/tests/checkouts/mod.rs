@@ -1,4 +1,4 @@
-//! The workload of edition 3 that both simulations run on most seeds: checkouts with sagas, and the actors that they call.
+//! The workload that both simulations run on most seeds: checkouts with sagas, and the actors that they call.
 //!
 //! The seed decides the fate of each checkout before the run, so the oracle knows the intended payments without asking
 //! Troupe. Each simulation defines the script's function `request`, and injects faults on its way to the [`Provider`].

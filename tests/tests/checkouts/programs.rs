@@ -15,16 +15,10 @@ const SHARED_BYTES_MIN: usize = 64 << 10;
 
 static DECODED: Mutex<BTreeMap<Vec<u8>, Arc<vm::Program>>> = Mutex::new(BTreeMap::new());
 
-/// A script with this line has no manifest, and so retries the functions of its steps.
-pub(crate) const WITHOUT_MANIFEST: &str = "\n// No manifest\n";
-
 pub(crate) fn compile(name: &str, script: &str) -> vm::Program {
-    let manifest = (!script.contains(WITHOUT_MANIFEST)).then_some(tests::MANIFEST);
-    let files = manifest.into_iter().chain([(name, script)]);
-    let files = BTreeMap::from_iter(files.map(|(name, text)| (name.to_owned(), text.to_owned())));
-    let compiled = compiler::compile_files(name, &files, &vm::BuildLimits::default());
+    let compiled = compiler::compile(&vm::Source::new(name, script), &vm::BuildLimits::default());
     compiled
-        .unwrap_or_else(|rejected| panic!("{:?}", rejected.diagnostics))
+        .unwrap_or_else(|diagnostics| panic!("{diagnostics:?}"))
         .program
 }
 

@@ -28,16 +28,25 @@ use crate::{SHARDS, checkouts};
 const DEPLOY_EVERY_MS: usize = 1_500;
 const RETRY_EVERY_MS: usize = 50;
 /// The maximum number of deploys in a run, besides the first.
-const DEPLOYS_MAX: usize = 2;
+pub(crate) const DEPLOYS_MAX: usize = 2;
 /// The timeout of each step.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The workers whose instances are migrated.
 const MIGRATED: [&str; 2] = ["Tally", "Ledger"];
 
+/// Returns a later version of a script.
+pub(crate) fn release(script: &str, has_checkouts: bool, number: usize) -> String {
+    if has_checkouts {
+        return checkouts::release(script, number);
+    }
+    format!("{script}export const Release = act(() => delay({number}));")
+}
+
 pub(crate) struct Deploys {
     random: Random,
     trace: Trace,
     script: String,
+    compile: fn(&str) -> Program,
     /// All versions of the script, oldest first.
     versions: Vec<Arc<Program>>,
     /// Whether the last version has yet to be deployed.
@@ -49,11 +58,18 @@ pub(crate) struct Deploys {
 
 impl Deploys {
     /// Continues from `deployed`, the program of `script`.
-    pub(crate) fn new(random: Random, trace: Trace, script: String, deployed: Program) -> Self {
+    pub(crate) fn new(
+        random: Random,
+        trace: Trace,
+        script: String,
+        compile: fn(&str) -> Program,
+        deployed: Program,
+    ) -> Self {
         Self {
             random,
             trace,
             script,
+            compile,
             versions: vec![Arc::new(deployed)],
             is_pending: false,
             attempt: None,
@@ -69,21 +85,12 @@ impl Deploys {
     pub(crate) fn step(&mut self, machines: &[Machine]) -> bool {
         let number = self.versions.len();
         if !self.is_pending && number <= DEPLOYS_MAX && self.random.below(DEPLOY_EVERY_MS) == 0 {
-            let program = program::compile(&self.release(number));
+            let has_checkouts = self.versions[0].edition().has_workflows();
+            let program = (self.compile)(&release(&self.script, has_checkouts, number));
             self.versions.push(Arc::new(program));
             self.is_pending = true;
         }
         self.proceed(machines)
-    }
-
-    fn release(&self, number: usize) -> String {
-        if self.versions[0].edition().has_workflows() {
-            return checkouts::release(&self.script, number);
-        }
-        format!(
-            "{}export const Release = act(() => delay({number}));",
-            self.script
-        )
     }
 
     /// Runs one millisecond of the pending deploy. Returns whether an attempt has started.

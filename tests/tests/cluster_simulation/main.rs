@@ -2,7 +2,7 @@
 //! one thread on a simulated network, clock, disks and stores.
 //!
 //! Each seed runs in its own process, so that it also controls the randomness of the standard library and tokio. Most
-//! seeds run the workflows and actors of edition 3, and the others the earlier editions.
+//! seeds run the workflows and actors, and the others trees and stored programs.
 //!
 //! `TROUPE_TEST_SEED=N` runs one seed and `TROUPE_SIMULATION_SEEDS=N` runs N seeds. With the test `one_seed`,
 //! `TROUPE_SIMULATION_TRACE=FILE` writes all events.
@@ -39,6 +39,7 @@ mod scenarios;
 mod shape;
 mod shop;
 mod splits;
+mod stored;
 mod stores;
 mod trace;
 mod votes;
@@ -77,7 +78,7 @@ const COUNTS: &str = "checkouts: ";
 /// The environment variable that marks a child process running one seed. Its value names the bug to inject.
 const PROCESS: &str = "TROUPE_SIMULATION_PROCESS";
 
-/// Runs `TROUPE_TEST_SEED` and prints all its output. The default follows those of `seeds`, and has the orders of edition 2.
+/// Runs `TROUPE_TEST_SEED` and prints all its output. The default follows those of `seeds`, and has the stored orders.
 #[test]
 fn one_seed() {
     let seed = setting("TROUPE_TEST_SEED").unwrap_or(SEEDS);

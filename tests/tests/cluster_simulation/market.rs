@@ -1,4 +1,4 @@
-//! Runs the checkouts of edition 3 on real nodes. They pay with `fetch`, through an unreliable proxy.
+//! Runs the checkouts on real nodes. They pay with `fetch`, through an unreliable proxy.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

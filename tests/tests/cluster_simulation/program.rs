@@ -36,32 +36,6 @@ export const Ledger = act(() => withState(() => ({ total: 0, ids: [], chance: 0 
     })))))), { daemon: true, key: m => m.ledger });
 "#;
 
-/// The same workers as an async function and a class.
-pub(crate) const ASYNC: &str = r#"
-export const Tally = act(async () => {
-  const tally = state({ total: 0, ids: [] });
-  for (;;) {
-    const m = await receive(m => m.type === "add");
-    tally.total += m.amount;
-    tally.ids.push(m.id);
-    if (m.bad) throw new Error("bad");
-    if (m.ms > 0) await sleep(m.ms);
-    await remote(Ledger, m.ledger).note(m.id, m.amount);
-  }
-}, { daemon: true, key: m => m.counter, restart: { policy: "on-failure", backoff: 50, attempts: 1000 } });
-
-export const Ledger = act(class {
-  total = 0;
-  ids = [];
-  #recent = new Map();
-  note(id, amount) {
-    this.total += amount;
-    this.ids.push(id);
-    this.#recent.set(id % 3, { chance: Math.random(), id: () => id });
-  }
-});
-"#;
-
 /// The same workers as actors. They share a program with the checkouts, whose script has the imports.
 pub(crate) const ACTORS: &str = r#"
 export const Tally = actor(class {
@@ -89,8 +63,10 @@ export const Ledger = actor(class {
 });
 "#;
 
+pub(crate) const FILE: &str = "tally.js";
+
 pub(crate) fn compile(script: &str) -> vm::Program {
-    programs::compile("tally.js", script)
+    programs::compile(FILE, script)
 }
 
 /// Returns the bytes of a program and its exported names.

@@ -49,9 +49,9 @@ pub(crate) struct Shape {
     pub(crate) command_instructions: u64,
     /// Whether leaders propose parallel entries, although simulated turns take no time.
     is_parallel: bool,
-    /// Whether the run has the workflows and actors of edition 3, instead of workers of the earlier editions.
+    /// Whether the run has workflows and actors, instead of trees or stored async workers.
     pub(crate) has_checkouts: bool,
-    /// Whether their steps follow the rules of programs without `"retries": "requests"`.
+    /// Whether they are in a stored program, which retries the functions of its steps.
     pub(crate) retries_functions: bool,
     pub(crate) opening: Option<Opening>,
     pub(crate) ending: Ending,

@@ -1,4 +1,4 @@
-//! Runs the orders of edition 2 on real nodes, with a bank behind their HTTP clients.
+//! Runs the stored orders on real nodes, with a bank behind their HTTP clients.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -34,7 +34,7 @@ use crate::shop::Shop;
 use crate::splits::Splitter;
 use crate::trace::Trace;
 use crate::writers::Writers;
-use crate::{CLIENTS, NODES, SHARDS, checkouts};
+use crate::{CLIENTS, NODES, SHARDS, checkouts, stored};
 
 /// The number of `add` requests that each client sends.
 const ADDS: u64 = 30;
@@ -117,7 +117,7 @@ impl World {
         if shape.has_checkouts {
             world.script = program::ACTORS;
         } else if bug == Bug::None && is_current && seed.is_multiple_of(2) {
-            world.script = program::ASYNC;
+            world.script = stored::ASYNC;
         }
         world.add_clients();
         world
@@ -476,23 +476,19 @@ impl World {
     fn deploy(&mut self) {
         let (has_mail, semantics) = (self.mail.is_some(), self.shape.semantics);
         let script = if self.shape.has_checkouts {
-            let rules = self
-                .shape
-                .retries_functions
-                .then_some(checkouts::programs::WITHOUT_MANIFEST);
-            [
-                checkouts::SCRIPT,
-                market::CLIENT,
-                self.script,
-                rules.unwrap_or_default(),
-            ]
-            .concat()
+            [checkouts::SCRIPT, market::CLIENT, self.script].concat()
         } else if has_mail {
             [self.script, mail::SCRIPT].concat()
         } else {
             self.script.to_owned()
         };
-        let program = program::compile(&script);
+        let has_old_rules = self.shape.has_checkouts && self.shape.retries_functions;
+        let compile = if has_old_rules || self.script == stored::ASYNC {
+            stored::program
+        } else {
+            program::compile
+        };
+        let program = compile(&script);
         let commands = program::deploy_to_system(&program);
         let known = self.run_on(0, |groups| async move {
             let timeout = Duration::from_secs(20);
@@ -520,7 +516,13 @@ impl World {
         let may_deploy = self.shape.bug == Bug::None && is_current;
         if may_deploy && (self.shape.has_checkouts || self.random.below(2) == 0) {
             let random = Random::new(self.random.bits());
-            self.deploys = Some(Deploys::new(random, self.trace.clone(), script, program));
+            self.deploys = Some(Deploys::new(
+                random,
+                self.trace.clone(),
+                script,
+                compile,
+                program,
+            ));
         }
     }
 

@@ -1,4 +1,4 @@
-//! A seeded property test of the migration of workflows and actors, and of the async workers of earlier editions.
+//! A seeded property test of the migration of workflows and actors, and of stored programs.
 //!
 //! Each seed generates an order, starts one run for each of its waits, and migrates them all twice: with one to four
 //! edits each time, or back to the first script. The oracle knows nothing of the checker. It compares the bank's ledger
@@ -13,21 +13,21 @@ mod edits;
 mod random;
 mod reference;
 mod script;
+mod stored;
 mod world;
 
 use std::collections::BTreeMap;
 
 use reference::{Ledger, Reference};
-use script::{Form, Kind};
+use script::Form;
 use tests::budget::{first_seed, setting};
-use world::{Move, Order, World};
+use world::{Move, Order, Origin, World};
 
 /// The number of failures of each kind that are printed.
 const EXAMPLES_MAX: u64 = 3;
 
 /// The forms that the seeds of a test take in turn.
-const EDITION_3: &[Form] = &[Form::Workflow, Form::Actor, Form::WorkflowClass];
-const EARLIER_EDITIONS: &[Form] = &[Form::Act];
+const FORMS: &[Form] = &[Form::Workflow, Form::Actor, Form::WorkflowClass];
 
 /// Returns the amounts of each operation, such as `charge 3`.
 fn by_operation(ledger: &Ledger) -> BTreeMap<&str, Vec<&str>> {
@@ -40,16 +40,9 @@ fn by_operation(ledger: &Ledger) -> BTreeMap<&str, Vec<&str>> {
 
 /// After a warning, a run may have followed one script and then another. It must still pay everything once, or at
 /// most once if it has stopped for an operator's decision.
-///
-/// Operations that start with one of `unchecked` are left out.
-fn is_a_mixture(order: &Order, references: &[Ledger], unchecked: &[String]) -> bool {
-    let checked = |ledger| {
-        let mut operations = by_operation(ledger);
-        operations.retain(|name, _| !unchecked.iter().any(|prefix| name.starts_with(prefix)));
-        operations
-    };
-    let actual = checked(&order.ledger);
-    let references: Vec<_> = references.iter().map(checked).collect();
+fn is_a_mixture(order: &Order, references: &[Ledger]) -> bool {
+    let actual = by_operation(&order.ledger);
+    let references: Vec<_> = references.iter().map(by_operation).collect();
     let is_required = |operation: &&&str| {
         references
             .iter()
@@ -71,21 +64,6 @@ fn is_a_mixture(order: &Order, references: &[Ledger], unchecked: &[String]) -> b
         })
 }
 
-/// Returns the prefixes of the operations of each deposit whose share has changed while the order was running.
-///
-/// Without `"changedRequests": "confirm"`, edition 3 keeps its released rule and only warns of that.
-fn resized_deposits(world: &World, order: &Order) -> Vec<String> {
-    let scripts = order.versions.iter().map(|at| &world.scripts[*at]);
-    let mut sizes = BTreeMap::new();
-    scripts
-        .filter(|script| EDITION_3.contains(&script.form) && !world.confirms_requests)
-        .flat_map(|script| &script.parts)
-        .filter(|part| part.kind == Kind::Deposit)
-        .filter(|part| *sizes.entry(part.id).or_insert(part.size) != part.size)
-        .map(|part| format!("line {} ", part.id))
-        .collect()
-}
-
 fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: bool) -> bool {
     if let Some(next) = &order.next_ledger
         && *next != reference.run(world.scripts.last().unwrap(), &order.config)
@@ -101,16 +79,25 @@ fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: b
         .collect();
     match order.moves.iter().map(|(moved, _)| *moved).max() {
         Some(Move::Accepted) if trusts_flags => true,
-        Some(Move::Accepted | Move::Warned) => {
-            is_a_mixture(order, &references, &resized_deposits(world, order))
-        }
+        Some(Move::Accepted | Move::Warned) => is_a_mixture(order, &references),
         _ => references.last() == Some(&order.ledger),
     }
 }
 
+/// Runs the orders of a seed.
+type Runner = fn(u64) -> World;
+
+fn form_of(seed: u64) -> Form {
+    FORMS[seed as usize % FORMS.len()]
+}
+
+fn current(seed: u64) -> World {
+    World::run(seed, form_of(seed), Origin::Compiler)
+}
+
 /// Checks at least `cases` runs, and continues while `extra` has items.
 fn run(
-    forms: &[Form],
+    runner: Runner,
     first_seed: u64,
     cases: u64,
     trusts_flags: bool,
@@ -118,12 +105,11 @@ fn run(
 ) -> BTreeMap<String, u64> {
     let (reference, mut counts) = (Reference::new(), BTreeMap::<String, u64>::new());
     for seed in first_seed.. {
-        let form = forms[seed as usize % forms.len()];
-        let world = World::run(seed, form);
+        let world = runner(seed);
         for order in &world.orders {
             let mut labels = vec!["runs".to_owned()];
             if order.versions.len() > 1 {
-                labels.push(format!("moved: {form:?}"));
+                labels.push(format!("moved: {:?}", world.form));
             }
             if order.has_stopped {
                 labels.push("stopped before a changed retry".to_owned());
@@ -166,17 +152,12 @@ fn run(
 
 #[test]
 fn no_run_moves_wrongly_and_refactorings_need_no_flags() {
-    check_moves(EDITION_3, 50);
+    check_moves(current, FORMS, 50);
 }
 
-#[test]
-fn no_run_of_an_earlier_edition_moves_wrongly() {
-    check_moves(EARLIER_EDITIONS, 400);
-}
-
-fn check_moves(forms: &[Form], default_cases: u64) {
+fn check_moves(runner: Runner, forms: &[Form], default_cases: u64) {
     let cases = setting("TROUPE_TEST_CASES").unwrap_or(default_cases);
-    let counts = run(forms, first_seed(), cases, true, tests::budget::seeds(0));
+    let counts = run(runner, first_seed(), cases, true, tests::budget::seeds(0));
     let count = |label: &str| counts.get(label).copied().unwrap_or(0);
     assert_eq!(count("wrong"), 0);
     let with_flags = count("refactoring: Refused") + count("refactoring: Accepted");
@@ -197,25 +178,8 @@ fn check_moves(forms: &[Form], default_cases: u64) {
     }
 }
 
-#[test]
-fn the_oracle_finds_the_wrong_moves_that_flags_allow() {
-    assert!(run(EARLIER_EDITIONS, 0, 100, false, 0..0).contains_key("wrong"));
-}
-
-/// After its first migration, a replay of this run on its own program pairs its open call with an earlier wait.
-#[test]
-fn a_wrong_replay_of_the_current_program_excuses_no_difference() {
-    assert!(!run(EARLIER_EDITIONS, 3473, 1, true, 0..0).contains_key("wrong"));
-}
-
 /// The edit moves some lines from a deposit that the run has paid to the final payment.
 #[test]
 fn a_workflow_does_not_follow_a_new_split_of_its_payment() {
-    assert!(!run(EDITION_3, 485_257_937_925, 1, true, 0..0).contains_key("wrong"));
-}
-
-/// The edit moves a payment and makes it smaller, so that a later one would pay for some of its lines again.
-#[test]
-fn a_request_that_has_moved_and_changed_counts_as_changed() {
-    assert!(!run(EARLIER_EDITIONS, 4712, 1, true, 0..0).contains_key("wrong"));
+    assert!(!run(current, 485_257_937_925, 1, true, 0..0).contains_key("wrong"));
 }

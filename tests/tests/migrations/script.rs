@@ -56,7 +56,7 @@ pub(crate) struct Part {
 /// The kind of worker that runs the order.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Form {
-    /// An async worker of edition 1 or 2.
+    /// A stored async worker.
     Act,
     Workflow,
     /// A workflow with a method, for which it can wait.
@@ -70,6 +70,7 @@ pub(crate) struct Script {
     pub form: Form,
     /// Whether the actor has renamed its field, and gained another.
     pub has_new_fields: bool,
+    /// Only [`Form::Act`] has one.
     pub edition: u32,
     pub parts: Vec<Part>,
     pub result: u64,
@@ -104,7 +105,7 @@ impl Part {
         }
     }
 
-    /// Returns its statements in edition 3, if they differ from those of [`Part::templates`].
+    /// Returns its statements in a workflow or actor, if they differ from those of [`Part::templates`].
     fn workflow_template(&self, form: Form) -> Option<&'static str> {
         Some(match (self.kind, self.is_restyled) {
             _ if form == Form::Act => return None,
@@ -225,7 +226,7 @@ impl Script {
             has_new_fields: false,
             edition: match form {
                 Form::Act => random.pick(&[1, 2]),
-                _ => 3,
+                _ => 0,
             },
             parts: (0..2 + random.below(5))
                 .map(|id| Part::generate(random, id))
@@ -304,10 +305,13 @@ impl Script {
             Form::Act => ("", "remote"),
             _ => (API_IMPORT, "service"),
         };
+        let directive = match self.form {
+            Form::Act => format!("'use edition {}';", self.edition),
+            _ => String::new(),
+        };
         let main = format!(
-            "'use edition {}';\n{api}import {{ each }} from 'each'; import {{ {} }} from './parts.ts';\n\
+            "{directive}\n{api}import {{ each }} from 'each'; import {{ {} }} from './parts.ts';\n\
              enum Status {{ Open, {members}Paid }}\n{top}class CLASS {{{methods} }}\nexport const Order = {};\n",
-            self.edition,
             imports.join(", "),
             self.worker(&self.run_body(&format!("{body}    {end}")))
         );

@@ -8,6 +8,7 @@ use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::query::{self, InstanceView, MigrationCheck};
 use cluster::record::{DisplayStatus, InstanceStatus};
 use sandbox::{Address, ExternalServices, InjectedMessage, Namespace, Sandbox, Settings};
+use stored_programs::Sources;
 use transport::MessageId;
 use vm::migration::{AcceptedRisks, Checked, Checker, Plan};
 use vm::{BuildLimits, Data, Intent, Limits, Program, StepKey};
@@ -83,12 +84,20 @@ pub(crate) struct Order {
     pub next_ledger: Option<Ledger>,
 }
 
+/// Where the programs of a seed come from.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Origin {
+    Compiler,
+    Archive,
+    /// The first program is the stored one of this seed, and later ones are compiled.
+    FirstFromArchive {
+        script_seed: u64,
+    },
+}
+
 pub(crate) struct World {
-    /// The number of deploys before the manifest gets `"retries": "requests"`.
-    deploys_without_resends: usize,
-    /// Whether the manifest has `"changedRequests": "confirm"`.
-    pub confirms_requests: bool,
-    form: Form,
+    origin: Origin,
+    pub form: Form,
     random: Random,
     sandbox: Sandbox<Bank>,
     now_ms: u64,
@@ -167,10 +176,9 @@ fn check_move(
 }
 
 impl World {
-    pub(crate) fn run(seed: u64, form: Form) -> World {
+    pub(crate) fn run(seed: u64, form: Form, origin: Origin) -> World {
         let mut world = World {
-            deploys_without_resends: [0, usize::MAX, 1][(seed % 3) as usize],
-            confirms_requests: !seed.is_multiple_of(4),
+            origin,
             form,
             random: Random(seed),
             sandbox: Sandbox::empty(
@@ -190,7 +198,12 @@ impl World {
         if seed.is_multiple_of(16) {
             world.sandbox.enable_validation();
         }
-        let script = Script::generate(&mut world.random, form);
+        let script = match origin {
+            Origin::FirstFromArchive { script_seed } => {
+                Script::generate(&mut Random(script_seed), form)
+            }
+            Origin::Compiler | Origin::Archive => Script::generate(&mut world.random, form),
+        };
         world.deploy(script, 0);
         while world.running().len() == world.orders.len() {
             world.tick();
@@ -218,19 +231,19 @@ impl World {
             ("parts.ts", parts),
             ("node_modules/each/index.js", PACKAGE.to_owned()),
         ];
-        let mut files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text)));
-        let mut manifest = serde_json::json!({ "edition": 1 });
-        if self.programs.len() >= self.deploys_without_resends {
-            manifest["retries"] = "requests".into();
-        }
-        if self.confirms_requests {
-            manifest["changedRequests"] = "confirm".into();
-        }
-        files.insert(compiler::modules::MANIFEST.to_owned(), manifest.to_string());
-        let compiled = compiler::compile_files("order.ts", &files, &BuildLimits::default());
-        let program = compiled
-            .unwrap_or_else(|error| panic!("{files:?}\n{:?}", error.diagnostics))
-            .program;
+        let files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text)));
+        let is_stored = match self.origin {
+            Origin::Compiler => false,
+            Origin::Archive => true,
+            Origin::FirstFromArchive { .. } => self.programs.is_empty(),
+        };
+        let program = if is_stored {
+            Sources::files("order.ts", files).program("generated-migrations")
+        } else {
+            compiler::compile_files("order.ts", &files, &BuildLimits::default())
+                .unwrap_or_else(|error| panic!("{files:?}\n{:?}", error.diagnostics))
+                .program
+        };
         self.sandbox.deploy(&program, &["Order"]).unwrap();
         self.scripts.push(script);
         self.programs.push(Arc::new(program));

@@ -1,13 +1,14 @@
-//! The workload of edition 2 that both simulations run on some seeds: orders with steps, undos and a bug, under an
+//! The stored workload that both simulations run on some seeds: orders with steps, undos and a bug, under an
 //! operator who proposes every kind of command.
 //!
 //! The oracle is the author's intent. An order holds stock, charges and ships, each at most once, and keeps either all
 //! three effects or none. One that is neither declined nor cancelled keeps all.
 
 mod operator;
+mod stored;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use cluster::command::{Activate, StartRequest};
@@ -18,46 +19,7 @@ use serde_json::{Value, json};
 use transport::{Address, Namespace, ShardId};
 
 pub(crate) use operator::Operator;
-
-/// `Notes` exists for the commands that destroy state, such as a kill, which the oracle could not judge.
-const SCRIPT: &str = r#""use edition 2";
-const retry = { attempts: 100, backoff: 20 };
-const bank = (action, id) => call(Http, { url: "http://bank/", method: "POST", body: [`${action} ${id}`] });
-export const Shelf = act(class {
-  entries = [];
-  record({ entry }) { this.entries.push(entry); }
-});
-export const Order = act(async (self, { config: { id, ms, hasBug, isDeclined } }) => saga(async () => {
-  const record = action => remote(Shelf, `s${ms % 3}`).record({ entry: `${action} ${id}` });
-  await step("hold", () => record("hold"), { undo: () => record("release") });
-  await step("charge", () => bank("charge", id), { undo: () => bank("refund", id), retry });
-  await sleep(ms);
-  if (hasBug) id.missing.code;
-  if (isDeclined) throw new Error("declined");
-  await step("ship", () => record("ship"), { undo: () => record("recall") });
-}));
-export const Notes = act(class {
-  count = 0;
-  add() { return ++this.count; }
-  fail() { throw new Error("asked to"); }
-});
-export const Yearly = act(async () => sleep(5), { schedule: "0 0 1 1 *" });
-export const Constant = reactive(() => 1);
-"#;
-
-/// The script with the bug, and its fix. The first edit of the fix makes a migration replay the run's history.
-static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
-    let fixed = SCRIPT.replace("saga(async () => {", "saga(async () => { String();");
-    [
-        SCRIPT.to_owned(),
-        fixed.replace("id.missing.code", "id.missing?.code"),
-    ]
-    .map(|script| {
-        let source = vm::Source::new("orders.js", script);
-        let compiled = compiler::compile(&source, &vm::BuildLimits::default());
-        compiled.expect("the script compiles").program
-    })
-});
+use stored::PROGRAMS;
 
 /// The number of orders that start before the fix is deployed. Only those with odd numbers are declined or cancelled.
 const FIRST_ORDERS: u64 = 8;

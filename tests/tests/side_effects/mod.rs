@@ -1,20 +1,15 @@
-//! A seeded property test of side effects. Each case generates a command tree or an async worker, runs it in the sandbox
+//! A seeded property test of side effects. Each case generates a command tree or takes a stored async worker, runs it in the sandbox
 //! against a mock service under faults and migrations, and checks the requests performed. [`trace::Violation`] lists the
 //! guarantees.
 //!
 //! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of cases.
 
 mod bank;
-mod bugs;
-mod case;
 mod checks;
 mod generate;
-mod keys;
-mod restores;
 mod sagas;
 mod script;
-mod steps;
-mod streams;
+mod stored;
 mod trace;
 mod world;
 
@@ -30,7 +25,19 @@ use trace::Violation;
 use world::{Rules, World};
 
 fn run(seed: u64, form: Form, semantics: Semantics, accepted: AcceptedRisks) -> World {
+    run_script(seed, seed, form, semantics, accepted)
+}
+
+/// Runs the script of one seed under the faults of another.
+fn run_script(
+    script_seed: u64,
+    seed: u64,
+    form: Form,
+    semantics: Semantics,
+    accepted: AcceptedRisks,
+) -> World {
     let mut world = World::run(
+        script_seed,
         seed,
         Rules {
             semantics,
@@ -70,17 +77,12 @@ fn describe(seed: u64, world: &World) -> String {
 
 #[test]
 fn no_case_violates_a_guarantee() {
-    check_cases(150, |_| Form::Tree);
-}
-
-#[test]
-fn no_async_worker_violates_a_guarantee() {
-    check_cases(100, |seed| {
-        [Form::UndoAfter, Form::UndoFirst][seed as usize % 2]
+    check_cases(150, |seed| {
+        run(seed, Form::Tree, LATEST, AcceptedRisks::default())
     });
 }
 
-fn check_cases(count: u64, form_of: fn(u64) -> Form) {
+fn check_cases(count: u64, run: fn(u64) -> World) {
     let first = budget::first_seed();
     let seeds: Box<dyn Iterator<Item = u64>> = match budget::setting("TROUPE_TEST_CASES") {
         Some(cases) => Box::new(first..first + cases),
@@ -90,7 +92,7 @@ fn check_cases(count: u64, form_of: fn(u64) -> Form) {
     let mut failed: BTreeMap<Violation, Vec<u64>> = BTreeMap::new();
     let mut example = None;
     for seed in seeds {
-        let world = run(seed, form_of(seed), LATEST, AcceptedRisks::default());
+        let world = run(seed);
         cases += 1;
         requests += world.trace.performed.len();
         moved += world.moved;
@@ -131,14 +133,6 @@ fn rare_cases_violate_no_guarantee() {
             describe(seed, &world)
         );
     }
-}
-
-/// A call that has lost a `Promise.race` resends its request while a child of its run is undoing a saga.
-#[test]
-fn a_resend_does_not_overtake_a_child() {
-    let seed = 707_631_451_136;
-    let world = run(seed, Form::UndoAfter, LATEST, AcceptedRisks::default());
-    assert!(world.violations.is_empty(), "{}", describe(seed, &world));
 }
 
 /// Runs cases until each violation in `missing` has been detected. Panics if one never is.

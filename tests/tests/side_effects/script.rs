@@ -12,9 +12,9 @@ pub(crate) type Id = u32;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Form {
     Tree,
-    /// Async functions that register each undo after its step has succeeded.
+    /// Stored async functions that register each undo after its step has succeeded.
     UndoAfter,
-    /// Async functions that register each undo before its step.
+    /// Stored async functions that register each undo before its step.
     UndoFirst,
 }
 

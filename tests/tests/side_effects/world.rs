@@ -7,6 +7,7 @@ use cluster::ProgramId;
 use cluster::query::{self, InstanceView};
 use cluster::record::{InstanceStatus, TurnInput};
 use sandbox::{Address, Event, InjectedMessage, Namespace, Sandbox, SandboxError, Settings};
+use stored_programs::Sources;
 use tests::random::Random;
 use vm::Semantics;
 use vm::migration::{AcceptedRisks, Plan};
@@ -60,8 +61,8 @@ fn is_expected(code: &str) -> bool {
 }
 
 impl World {
-    pub(crate) fn run(seed: u64, rules: Rules) -> World {
-        let mut generator = Generator::new(seed, rules.form);
+    pub(crate) fn run(script_seed: u64, seed: u64, rules: Rules) -> World {
+        let mut generator = Generator::new(script_seed, rules.form);
         let settings = Settings {
             seed,
             semantics: rules.semantics,
@@ -111,10 +112,13 @@ impl World {
     fn deploy(&mut self) {
         let text = self.script.text();
         let source = Source::new(format!("v{}.js", self.programs.len()), text.source.clone());
-        let compiled = compiler::compile(&source, &BuildLimits::default());
-        let program = compiled
-            .unwrap_or_else(|errors| panic!("{}\n{errors:?}", text.source))
-            .program;
+        let program = if self.rules.form == Form::Tree {
+            compiler::compile(&source, &BuildLimits::default())
+                .unwrap_or_else(|errors| panic!("{}\n{errors:?}", text.source))
+                .program
+        } else {
+            Sources::script(&source.name, &source.text).program("generated-side-effects")
+        };
         let names: &[&str] = match self.rules.form {
             Form::Tree => &["Root"],
             _ => &["Root", "Teller"],

@@ -1,4 +1,4 @@
-//! The program of edition 3: the checkouts, which pay through a service, and an actor that takes the clients' transfers.
+//! The program with the checkouts, which pay through a service, and an actor that takes the clients' transfers.
 
 use std::sync::LazyLock;
 

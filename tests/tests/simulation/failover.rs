@@ -26,7 +26,7 @@ impl Case {
     fn new() -> Self {
         let till = Address::parse(Namespace::default(), "Till/a0").unwrap();
         let mut case = Self {
-            world: World::new(1, Workload::Earlier, Bug::None),
+            world: World::new(1, Workload::Orders, Bug::None),
             till,
             leader: 0,
             now_ms: 0,

@@ -4,7 +4,7 @@
 //! unflushed data. The checks cover exactly-once processing, ordering, conservation of money, equal replicas after
 //! every entry, progress once faults end, and restored backups.
 //!
-//! Most seeds run the workflows and actors of edition 3, and the others model workers and the earlier editions.
+//! Most seeds run the workflows and actors, and the others model workers, trees and stored programs.
 //! `TROUPE_SIMULATION_SEEDS=N` runs N seeds, `TROUPE_TEST_SEED=S` runs one, and
 //! `TROUPE_SIMULATION_TRACE=1` prints its events.
 
@@ -22,6 +22,7 @@ mod random;
 mod scripts;
 mod services;
 mod small_cluster;
+mod stored;
 mod world;
 
 use std::collections::BTreeSet;
@@ -225,9 +226,9 @@ fn runs_apply_every_kind_of_command_and_undo_migrate_and_replay() {
         .collect();
     assert!(missing.contains("Send"), "{error}");
     missing.retain(|kind| !OF_NODES.contains(kind) && !OF_RESTORES.contains(kind));
-    // Only edition 3 has actors.
+    // Only the checkouts have actors.
     let has_offer = |seed| {
-        run(seed, Workload::Edition3, Bug::None)
+        run(seed, Workload::Checkouts, Bug::None)
             .commands
             .contains("Offer")
     };
@@ -237,7 +238,7 @@ fn runs_apply_every_kind_of_command_and_undo_migrate_and_replay() {
     let mut is_complete = false;
     for seed in 0..40 {
         println!("seed {seed}, for {missing:?}");
-        let report = run(seed, Workload::Earlier, Bug::None);
+        let report = run(seed, Workload::Orders, Bug::None);
         missing.retain(|kind| !report.commands.contains(*kind));
         is_complete |= report.undone > 0 && report.moved > 0 && report.past > 0;
         if missing.is_empty() && is_complete {
@@ -252,7 +253,7 @@ fn caught(bug: Bug) -> Option<u64> {
     let quiet = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let fails =
-        |seed: &u64| catch_unwind(AssertUnwindSafe(|| run(*seed, Workload::Earlier, bug))).is_err();
+        |seed: &u64| catch_unwind(AssertUnwindSafe(|| run(*seed, Workload::Orders, bug))).is_err();
     let found = (0..MUTANT_SEEDS).find(fails);
     std::panic::set_hook(quiet);
     found
@@ -285,7 +286,7 @@ fn seeded_bugs_are_caught() {
 fn the_ledger_shows_a_retry_with_a_new_key() {
     run(
         0,
-        Workload::Edition3,
+        Workload::Checkouts,
         Bug::Payments(PaymentBug::KeyPerAttempt),
     );
 }
@@ -295,7 +296,7 @@ fn the_ledger_shows_a_retry_with_a_new_key() {
 fn the_ledger_shows_a_dropped_refund() {
     run(
         0,
-        Workload::Edition3,
+        Workload::Checkouts,
         Bug::Payments(PaymentBug::DroppedRefunds),
     );
 }

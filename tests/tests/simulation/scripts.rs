@@ -1,5 +1,5 @@
 //! Real scripts that run alongside the model workers. `Till` instances hold a balance and pay each other; a message can
-//! also make them wait, fail or throw. `AsyncTill` and `ClassTill` do the same as an async function and as a class.
+//! also make them wait, fail or throw. `AsyncTill` and `ClassTill` of `stored.rs` do the same.
 //!
 //! Payments are tagged like the messages of model workers, so the same checks apply to both.
 
@@ -20,47 +20,14 @@ use vm::migration::{AcceptedRisks, Plan};
 use crate::checkouts::programs::{self, SharingEngine};
 use crate::simulation::client::{ACCOUNTS, account};
 use crate::simulation::random::Random;
+use crate::simulation::stored::ASYNC_PROGRAM;
 
 pub(crate) const TILL: &str = "Till";
-/// The till of edition 3, which `actors.rs` defines.
+/// The actor, which `actors.rs` defines.
 pub(crate) const ACTOR_TILL: &str = "ActorTill";
 
 /// The workers that hold a balance.
 pub(crate) const TILLS: [&str; 4] = [TILL, "AsyncTill", "ClassTill", ACTOR_TILL];
-
-/// The async workers. They keep objects of several kinds across waits, and leave garbage for the collector.
-const ASYNC_SCRIPT: &str = r#"
-const AsyncCourier = act(async (self, { config }) => saga(async undo => {
-  undo(() => console.log("undone"));
-  await race([() => sleep(config.takes), () => receive()]);
-  return remote(Stamps, config.to).stamp(config);
-}), { retention: "1s" });
-export const Stamps = act(class {
-  #seen = new Set();
-  async stamp(pay) { await sleep(1); return { ...pay, stamp: this.#seen.add(pay.tag).size }; }
-});
-const recent = new Map();
-async function serve(name, till, m) {
-  till.count += m.amount;
-  recent.set(Math.floor(Math.random() * 3), { m, till, at: new Date(), text: () => m.tag });
-  if (m.end) throw new Error("asked to");
-  if (m.rest > 0) await Promise.race([sleep(m.rest), sleep("1s")]);
-  if (m.pay?.takes) send(worker(name, m.pay.to), await spawn(AsyncCourier, m.pay, { result: true }));
-  else if (m.pay) send(m.bare ? worker(name) : worker(name, m.pay.to), m.pay);
-}
-const key = m => m.to, labels = ({ count }) => ({ holds: count, owes: count < 0 });
-const restart = { policy: "on-failure", backoff: 40, attempts: 1000 };
-export const AsyncTill = act(async () => {
-  const till = state({ count: 0 });
-  for (;;) await serve("AsyncTill", till, await receive());
-}, { daemon: true, key, labels, restart });
-export const ClassTill = act(class {
-  count = 0;
-  pay(m) { return serve("ClassTill", this, m); }
-}, { key, labels, restart });
-"#;
-
-static ASYNC_PROGRAM: LazyLock<vm::Program> = LazyLock::new(|| compile(ASYNC_SCRIPT));
 
 /// The script. Payments that trigger `fail` have the amount 0, because `fail` does not roll back state changes.
 const SCRIPT: &str = r#"

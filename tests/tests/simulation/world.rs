@@ -42,17 +42,17 @@ pub(crate) enum Bug {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Workload {
     /// Checkouts, and transfers between actors.
-    Edition3,
-    /// Model workers and the scripts of editions 1 and 2, under an operator who proposes every kind of command.
-    Earlier,
+    Checkouts,
+    /// Model workers, trees and stored programs, under an operator who proposes every kind of command.
+    Orders,
 }
 
 impl Workload {
     pub(crate) fn of_seed(seed: u64) -> Workload {
         if checkouts::is_workload_of(seed) {
-            Workload::Edition3
+            Workload::Checkouts
         } else {
-            Workload::Earlier
+            Workload::Orders
         }
     }
 }
@@ -77,7 +77,7 @@ pub(crate) struct World {
     /// The number of instances migrated to another script version.
     pub(crate) moved: u64,
     pub(crate) operator: Operator,
-    /// The customers, if the run has the workload of edition 3.
+    /// The customers, if the run has checkouts.
     pub(crate) customers: Option<Customers>,
     pub(crate) services: Services,
     /// The kinds of commands that a shard has applied and not rejected.
@@ -105,7 +105,7 @@ impl World {
             shard_count: SHARDS,
         };
         let stores = || MemoryStores::new(FlushMode::OnDemand);
-        let customers = (workload == Workload::Edition3).then(|| Customers::new(seed, SHARDS));
+        let customers = (workload == Workload::Checkouts).then(|| Customers::new(seed, SHARDS));
         let workers: &[&str] = match customers {
             Some(_) => &[scripts::ACTOR_TILL],
             None => &EARLIER_WORKERS,

@@ -1,4 +1,4 @@
-//! Tests the migration of async and class workers: which edits move a run, what it does next, and why others do not.
+//! Tests the migration of workflows and actors: which edits move a run, what it does next, and why others do not.
 
 mod changed_requests;
 mod classes;
@@ -8,7 +8,7 @@ mod random;
 mod replays;
 mod rollbacks;
 mod routine;
-mod secrets;
+mod stored;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -22,14 +22,20 @@ use vm::{
     Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Program, TurnContext, Worker,
 };
 
-/// Compiles a script. The text after a line `//// PATH` is another file.
-fn compile(script: &str) -> Arc<Program> {
+const ENTRY: &str = "test.ts";
+
+/// Splits a script into files. The text after a line `//// PATH` is another file.
+fn files(script: &str) -> BTreeMap<String, String> {
     let mut parts = script.split("//// ");
-    let mut files = BTreeMap::from([("test.ts".to_owned(), parts.next().unwrap().to_owned())]);
+    let mut files = BTreeMap::from([(ENTRY.to_owned(), parts.next().unwrap().to_owned())]);
     for (path, text) in parts.filter_map(|part| part.split_once('\n')) {
         files.insert(path.to_owned(), text.to_owned());
     }
-    match compiler::compile_files("test.ts", &files, &BuildLimits::default()) {
+    files
+}
+
+fn compile(script: &str) -> Arc<Program> {
+    match compiler::compile_files(ENTRY, &files(script), &BuildLimits::default()) {
         Ok(compiled) => Arc::new(compiled.program),
         Err(rejected) => panic!("{}", rejected.rendered(false).collect::<String>()),
     }
@@ -66,6 +72,8 @@ struct Run {
     /// The messages that the run has sent, and its outcome.
     log: Vec<String>,
     calls: VecDeque<CallId>,
+    /// The open calls to the worker `Inbox`, which the log omits.
+    inbox: VecDeque<CallId>,
     timers: VecDeque<u64>,
     /// Empty once it is pruned.
     history: Vec<PastStep>,
@@ -105,6 +113,7 @@ impl Run {
             worker,
             log: Vec::new(),
             calls: VecDeque::new(),
+            inbox: VecDeque::new(),
             timers: VecDeque::new(),
         };
         let config = Data::from_json(r#"{"id":7}"#, &Limits::default()).unwrap();
@@ -118,7 +127,7 @@ impl Run {
         run
     }
 
-    /// Delivers an input: `timer`, `cancel`, `prune`, a call such as `add(2)`, or a JSON message.
+    /// Delivers an input: `timer`, `cancel`, `prune`, a call such as `add(2)`, or JSON, which answers `Inbox` or else is a message.
     ///
     /// The oldest open call ends with `reply`, `refuse`, or an HTTP response such as `status=200`.
     fn step(&mut self, program: &Program, input: &str) {
@@ -144,6 +153,11 @@ impl Run {
                     run: [2; 16],
                     number: self.log.len() as u64,
                 }),
+            },
+            _ if let Some(call) = self.inbox.pop_front() => Input::Reply {
+                call,
+                body: json(input),
+                sender: None,
             },
             _ => Input::Message {
                 body: json(input),
@@ -182,6 +196,10 @@ impl Run {
                     intent,
                 } => {
                     if let Intent::Call(call) | Intent::Request(call, _) = intent {
+                        if matches!(&to, Target::Address(address) if address.name == "Inbox") {
+                            self.inbox.push_back(call);
+                            continue;
+                        }
                         self.calls.push_back(call);
                     }
                     self.log.push(
@@ -268,10 +286,9 @@ impl Run {
     }
 }
 
-/// Runs the first script, migrates at each input `|` to the next, and returns what happens from then on or why the run
+/// Runs the first program, migrates at each input `|` to the next, and returns what happens from then on or why the run
 /// stays. The input `state` shows the states.
-fn outcome(scripts: &[String], flags: &str, inputs: &str) -> String {
-    let programs: Vec<_> = scripts.iter().map(|script| compile(script)).collect();
+fn outcome(programs: &[Arc<Program>], flags: &str, inputs: &str) -> String {
     let (mut run, mut at, mut flags) = (Run::start(&programs[0]), 0, flags.split(">>>"));
     for input in inputs.split_whitespace() {
         match input {
@@ -316,15 +333,22 @@ type Case<'a> = [&'a str; 5];
 /// Checks cases whose scripts `wrap` completes.
 #[track_caller]
 fn check(wrap: impl Fn(&str) -> String, cases: &[Case<'_>]) {
+    check_programs(|script| compile(&wrap(script)), cases);
+}
+
+/// Checks cases whose scripts `program_of` turns into programs.
+#[track_caller]
+fn check_programs(program_of: impl Fn(&str) -> Arc<Program>, cases: &[Case<'_>]) {
+    // Most cases share their old script with others.
+    let mut known = BTreeMap::new();
     let failures = cases
         .iter()
         .filter_map(|[old, new, flags, inputs, expected]| {
-            let scripts: Vec<String> = [*old]
-                .into_iter()
-                .chain(new.split(">>>"))
-                .map(&wrap)
-                .collect();
-            let actual = outcome(&scripts, flags, inputs);
+            let scripts = [*old].into_iter().chain(new.split(">>>"));
+            let programs = Vec::from_iter(scripts.map(|script| {
+                Arc::clone(known.entry(script).or_insert_with(|| program_of(script)))
+            }));
+            let actual = outcome(&programs, flags, inputs);
             let is_expected = match expected.strip_prefix("stays: ") {
                 Some(part) => actual.starts_with("stays: ") && actual.contains(part),
                 None => actual == *expected,
@@ -339,10 +363,20 @@ fn check(wrap: impl Fn(&str) -> String, cases: &[Case<'_>]) {
     assert!(failures.is_empty(), "{failures}");
 }
 
-/// Completes the body of an async worker. The text before `@@` precedes the worker.
+/// Completes the body of a workflow, which gets each JSON input from `inbox.next()`. The text before `@@` precedes it.
 fn function(script: &str) -> String {
     let (module, body) = script.split_once("@@").unwrap_or(("", script));
     format!(
-        "const bank = remote('Bank'), shop = remote('Shop'); {module} export const W = act(async (self, {{ outbox }}) => {{ const out = x => send(outbox, x); {body} }});"
+        "import {{ FinalError, call, emit as out, forEach, race, remote, saga, send, service, sleep, state, step, workflow }} from 'troupe'; \
+         const bank = service('Bank'), shop = service('Shop'), inbox = remote('Inbox', 1); {module} export const W = workflow(async () => {{ {body} }});"
+    )
+}
+
+/// Completes the members of an actor. The text before `@@` precedes it, and that after `%%` gives its options.
+fn actor(script: &str) -> String {
+    let (module, rest) = script.split_once("@@").unwrap_or(("", script));
+    let (members, options) = rest.split_once("%%").unwrap_or((rest, ""));
+    format!(
+        "import {{ actor, call, sleep }} from 'troupe'; {module} export const W = actor(class {{ {members} }}, {{ {options} }});"
     )
 }

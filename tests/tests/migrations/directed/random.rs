@@ -1,4 +1,4 @@
-//! Migrates random async workers before every turn, between scripts that differ only by edits without an effect. The
+//! Migrates random workflows before every turn, between scripts that differ only by edits without an effect. The
 //! run must always move, and must behave like one that never does.
 //!
 //! `TROUPE_TEST_SEED` sets the random seed (default 0).
@@ -8,7 +8,7 @@ use crate::migrations::random::Random;
 
 /// Statements in which `B` is a block, `N` a fresh number, and `~` a place for an edit.
 const STATEMENTS: &[&str] = &[
-    "n += await receive(m => m !== -N);",
+    "n += await inbox.next(N);",
     "const vN = await bank.stepN(n); ~ out(vN + n);",
     "await sleep(N); list.push(new Item(N));",
     "out([n, await shop.stepN(), list.map(item => item.next()), ++count]);",
@@ -20,7 +20,7 @@ const STATEMENTS: &[&str] = &[
     "try { B } finally { B }",
     "switch (n % 2) { case 0: { B break } default: { B } }",
     "const fN = async aN => { B return aN + n }; ~ out(await fN(N));",
-    "await saga(async undo => { undo(() => bank.undoN(n)); B throw N }).catch(out);",
+    "await saga(async () => { await step('sN', () => N, { undo: () => bank.undoN(n), repeat: true }); B throw new FinalError('N') }).catch(e => out(e.message));",
     "await forEach([N, 0], async xN => { B out(xN) }, { concurrency: 2 });",
     "await race([async () => { await shop.raceN(); B }, () => sleep(N)]);",
     "const { pN = await shop.defaultN() } = {}; ~ out(pN);",
@@ -96,10 +96,12 @@ fn neutral_edits_never_change_a_run() {
                 scripts[from],
                 scripts[1 - from]
             );
-            let input = match (reference.calls.is_empty(), reference.timers.is_empty()) {
-                (false, _) => "reply",
-                (_, false) => "timer",
-                _ => "3",
+            let input = if !reference.calls.is_empty() {
+                "reply"
+            } else if reference.inbox.is_empty() {
+                "timer"
+            } else {
+                "3"
             };
             reference.step(&programs[0], input);
             moving.step(new, input);

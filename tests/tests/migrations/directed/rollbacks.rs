@@ -1,16 +1,6 @@
 //! Moves to earlier code, and forward again.
 
-use super::check;
-use super::classes::class;
-
-/// Completes the members of an actor. The text before `@@` precedes it, and that after `%%` gives its options.
-fn actor(script: &str) -> String {
-    let (module, rest) = script.split_once("@@").unwrap_or(("", script));
-    let (members, options) = rest.split_once("%%").unwrap_or((rest, ""));
-    format!(
-        "import {{ actor }} from 'troupe'; {module} export const W = actor(class {{ {members} }}, {{ {options} }});"
-    )
-}
+use super::{actor, check};
 
 /// Completes a workflow with a loop. The text before `@@` precedes the loop.
 fn endless(script: &str) -> String {
@@ -24,16 +14,8 @@ fn endless(script: &str) -> String {
 /// Starts on `later`, rolls back to `earlier`, and deploys `fixed` if the inputs get that far.
 #[track_caller]
 fn round_trip([later, earlier, fixed]: [&str; 3], inputs: &str, expected: &str) {
-    // A class of edition 1 compiles without the runtime of steps, but lacks the options.
-    let wrap = |script: &str| {
-        if fixed.contains("%%") {
-            actor(script)
-        } else {
-            class(script)
-        }
-    };
     check(
-        wrap,
+        actor,
         &[[
             later,
             &format!("{earlier} >>> {fixed}"),

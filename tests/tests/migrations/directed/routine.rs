@@ -1,4 +1,4 @@
-//! Edits of edition 3 that need no decision, the similar ones that do, and the remedies for those.
+//! Edits that need no decision, the similar ones that do, and the remedies for those.
 
 use super::{Run, check, compile, plan};
 

@@ -1,13 +1,16 @@
 //! A run whose program has the placeholders of an earlier release moves to one with those of its cluster.
 
-use vm::placeholder;
+use std::sync::Arc;
 
-use super::{function, outcome};
+use vm::{Program, placeholder};
 
-fn script(body: &str, key: &str, result: u32) -> String {
+use super::{function, program};
+use crate::migrations::directed::outcome;
+
+fn script(body: &str, key: &str, result: u32) -> Arc<Program> {
     let worker = function(&format!("{body}; await receive(); return {result}"));
     let manifest = serde_json::json!({ "edition": 2, "variables": { "KEY": key } });
-    format!("{worker}\n//// troupe.project.json\n{manifest}")
+    program(&format!("{worker}\n//// troupe.project.json\n{manifest}"))
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The keys of requests that a run makes after a restore has discarded a part of its past.
 
-use crate::side_effects::case::{Case, json};
+use crate::side_effects::stored::case::{Case, json};
 
 #[test]
 fn a_resent_message_keeps_its_keys_and_a_new_one_does_not() {
@@ -45,7 +45,7 @@ fn a_workflow_keeps_its_keys_whatever_it_waits_for_or_skips() {
 
 #[test]
 fn a_request_keeps_its_key_if_its_id_is_generated_again() {
-    let mut case = crate::side_effects::steps::start(
+    let mut case = crate::side_effects::stored::steps::start(
         "await receive(); const ids = [await step('id', () => crypto.randomUUID()), crypto.randomUUID()];
          for (const at of (await receive()).order) await ask({ method: 'pay', id: ids[at] })",
         "",

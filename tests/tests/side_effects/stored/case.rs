@@ -5,17 +5,20 @@ use cluster::engine::script;
 use cluster::message::Body;
 use cluster::query::{self, InstanceView};
 use sandbox::{Address, ExternalServices, InjectedMessage, Namespace, Sandbox, Settings};
+use stored_programs::Sources;
 use transport::MessageId;
-use vm::{BuildLimits, Data, Intent, Limits, Program, Source, StepKey};
+use vm::{Data, Intent, Limits, Program, StepKey};
 
 pub(crate) const TICK_MS: u64 = 10;
 pub(crate) const LATE_MS: u64 = 100;
 pub(crate) const RETRY_AFTER_MS: u64 = 400;
 
 const PRELUDE: &str = "const ask = (name, options) => call(Bank, name, { timeout: 50, ...options }), \
-    post = (name, options) => fetch('https://a.example/', { method: 'POST', body: name, ...options }), \
     thrice = f => attempt(f, { retry: { attempts: 3, backoff: 20, unless: () => false } }), \
     failOnce = (() => { let calls = 0; return () => { if (calls++ === 0) throw new Error('once'); }; })();";
+
+/// Only the scripts that call it get this, because `fetch` triples the size of a program.
+const POST: &str = "const post = (name, options) => fetch('https://a.example/', { method: 'POST', body: name, ...options });";
 
 /// Reacts to each request by the next character of `reactions`, and succeeds once they are used up:
 ///
@@ -95,9 +98,8 @@ pub(crate) struct Case {
     pub root: Address,
 }
 
-fn compile(text: &str) -> Program {
-    let compiled = compiler::compile(&Source::new("s.js", text), &BuildLimits::default());
-    compiled.unwrap().program
+fn program(text: &str) -> Program {
+    Sources::script("s.js", text).program("side-effects")
 }
 
 fn deploy(sandbox: &mut Sandbox<Service>, program: &Program) {
@@ -109,7 +111,7 @@ fn deploy(sandbox: &mut Sandbox<Service>, program: &Program) {
 impl Case {
     /// Edits the script and migrates the run, which also resumes it if it is suspended.
     pub(crate) fn edit(&mut self, from: &str, to: &str) -> &mut Case {
-        let edited = compile(&self.program.source().text.replace(from, to));
+        let edited = program(&self.program.source().text.trim_end().replace(from, to));
         deploy(&mut self.sandbox, &edited);
         let plan =
             vm::migration::Plan::new(&self.program, &edited, "Root", Default::default()).unwrap();
@@ -143,8 +145,13 @@ impl Case {
 
     /// Like `of`, for a script that starts with `top`.
     pub(crate) fn with(top: &str, definition: &str, reactions: &str) -> Case {
-        let text = format!("{top}{PRELUDE}\nexport const Root = act({definition});");
-        let program = compile(&text);
+        let post = if definition.contains("post") {
+            POST
+        } else {
+            ""
+        };
+        let text = format!("{top}{PRELUDE}{post}\nexport const Root = act({definition});");
+        let program = program(&text);
         let service = Service {
             reactions: reactions.chars().collect(),
             ..Service::default()

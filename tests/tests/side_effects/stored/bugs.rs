@@ -1,7 +1,7 @@
 //! The errors that suspend a run of edition 2, and those that do not.
 
-use crate::side_effects::case::Case;
-use crate::side_effects::steps::{TOP, check};
+use crate::side_effects::stored::case::Case;
+use crate::side_effects::stored::steps::{TOP, check};
 
 #[test]
 fn an_uncaught_engine_error_suspends_before_any_cleanup() {

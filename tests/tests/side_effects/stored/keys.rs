@@ -1,11 +1,11 @@
-//! The idempotency keys of async and class workers, in the situations that `docs/legacy/async.md` lists.
+//! The idempotency keys of async and class workers.
 //!
 //! A test gives the service's reactions to successive requests, and expects the requests as `name:key`. Keys are
 //! lettered in the order of their first use.
 
 use cluster::engine::script;
 
-use crate::side_effects::case::{Case, RETRY_AFTER_MS};
+use crate::side_effects::stored::case::{Case, RETRY_AFTER_MS};
 
 /// The report for a request that the service may still perform after its undo.
 const OVERTAKEN: &str = "outcome unknown at s.js:1: the call to Bank timed out";

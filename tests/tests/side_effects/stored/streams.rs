@@ -2,8 +2,8 @@
 
 use cluster::record::InstanceStatus;
 
-use crate::side_effects::case::Case;
-use crate::side_effects::steps::TOP;
+use crate::side_effects::stored::case::Case;
+use crate::side_effects::stored::steps::TOP;
 
 /// `burn` takes about a fifth of a turn's memory, with little time. `busy` needs several turns.
 const WORK: &str = "const text = 'a'.repeat(1e6), burn = () => { for (let n = 0; n < 4; n++) text.toUpperCase(); }, \

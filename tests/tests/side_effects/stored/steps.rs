@@ -1,8 +1,8 @@
-//! Steps, undos and cancellation in edition 2, in the situations that `docs/legacy/steps.md` lists. The notation is that of `keys`.
+//! Steps, undos and cancellation in edition 2. The notation is that of `keys`.
 
 use cluster::record::InstanceStatus;
 
-use crate::side_effects::case::Case;
+use crate::side_effects::stored::case::Case;
 
 pub(crate) const TOP: &str = "'use edition 2'; const retry = { attempts: 3, backoff: 20 }, \
     pay = options => step('pay', () => ask('pay', { timeout: 500 }), { undo: r => ask(`refund${r?.status ?? ''}`), ...options }); \
