@@ -4,13 +4,16 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint, value_parser};
 
-use crate::workers::Edition;
+use crate::workers::Model;
 
 const EXAMPLES: &str = "\
 Examples:
   Throughput of actors on one node, and on three nodes with NATS:
-    troupe bench --edition 3
-    troupe bench --edition 3 --nodes 3 --direct
+    troupe bench
+    troupe bench --nodes 3 --direct
+
+  The same with command trees:
+    troupe bench --trees
 
   Latency at a fixed rate, counted from when each request was due, so that stalls are not hidden:
     troupe bench adds --nodes 1 --clients 256 --rate 5000
@@ -64,9 +67,9 @@ pub struct BenchArguments {
     /// Benchmarks to run, in order
     #[arg(value_enum, default_values_t = [Work::Adds, Work::Ring], hide_default_value = true)]
     pub work: Vec<Work>,
-    /// Edition of the measured workers. `class-adds` and `async-workflow` always use edition 1
-    #[arg(long, value_enum, default_value_t = Edition::One)]
-    pub edition: Edition,
+    /// Measure command trees instead of workflows and actors
+    #[arg(long)]
+    pub trees: bool,
 
     /// Number of nodes, or a comma-separated list of cluster sizes; several nodes need nats-server in PATH or --nats
     #[arg(long, value_name = "N", default_values_t = [1], value_delimiter = ',', help_heading = "Cluster")]
@@ -146,8 +149,8 @@ pub struct BenchArguments {
     /// CPU quota of each node, in cores [default: 55% of the machine, divided by the largest size]
     #[arg(long, value_name = "CORES", help_heading = "Scale")]
     pub cpu_quota: Option<f64>,
-    /// Call actors and wait for their replies, instead of sending one-way messages to the workers of --edition
-    #[arg(long, help_heading = "Scale")]
+    /// Wait for the reply of each actor, instead of sending one-way messages
+    #[arg(long, conflicts_with = "trees", help_heading = "Scale")]
     pub actors: bool,
 
     /// Output format
@@ -159,6 +162,16 @@ pub struct BenchArguments {
     /// Compare with a file written by --save, and print each result as a multiple of the saved one
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Results")]
     pub compare: Option<PathBuf>,
+}
+
+impl BenchArguments {
+    pub(crate) fn model(&self) -> Model {
+        if self.trees {
+            Model::Trees
+        } else {
+            Model::Workflows
+        }
+    }
 }
 
 /// The output format.
@@ -198,16 +211,12 @@ pub enum Fault {
 pub enum Work {
     /// Throughput and latency of adds: HTTP requests that each durably increment a counter
     Adds,
-    /// The `adds` benchmark with a class instead of a command tree
-    ClassAdds,
     /// Throughput of messages passed around a ring of instances; --shards 1 excludes traffic between shards
     Ring,
     /// Throughput of messages that many instances forward to a single instance
     FanIn,
     /// Throughput of five-step workflows; each step calls an instance in the workflow's own shard
     Workflow,
-    /// The `workflow` benchmark with an async function and a class instead of command trees
-    AsyncWorkflow,
     /// Throughput of five-step workflows; each step calls an instance in any shard
     WorkflowAcross,
     /// How late timers fire, with a fixed number of timers started per second

@@ -33,7 +33,7 @@ pub use arguments::{BenchArguments, Fault, OutputFormat, Work};
 pub use machine::Machine;
 pub use report::{Figure, Latencies, OperationCosts, Ratio, Report, Row};
 pub use traffic::{Client, Reply};
-pub use workers::Edition;
+pub use workers::Model;
 
 use futures::future::LocalBoxFuture;
 use mode::{
@@ -78,7 +78,7 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
     }
     let mut report = Report {
         machine: Machine::inspect(arguments.data.as_deref())?,
-        edition: arguments.edition,
+        model: arguments.model(),
         ..Report::default()
     };
     report
@@ -86,7 +86,7 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
         .node_binary
         .clone_from(&arguments.node_binary);
     progress::note(&report.machine.line());
-    progress::note(arguments.edition.description());
+    progress::note(arguments.model().description());
     let mut work = Vec::new();
     for &one in &arguments.work {
         if !work.contains(&one) {
@@ -153,8 +153,6 @@ async fn measure(
             | Work::FanIn
             | Work::Workflow
             | Work::WorkflowAcross
-            | Work::ClassAdds
-            | Work::AsyncWorkflow
             | Work::Mixed
             | Work::Ring
             | Work::Messages
@@ -194,31 +192,18 @@ async fn on_servers(
     work: Work,
 ) -> anyhow::Result<Results> {
     let count = arguments.workers;
-    let edition = arguments.edition;
+    let model = arguments.model();
     Ok(of_rows(match work {
-        Work::FanIn => {
-            load::requests(servers, arguments, FanIn::new(edition, count), &[64]).await?
-        }
+        Work::FanIn => load::requests(servers, arguments, FanIn::new(model, count), &[64]).await?,
         Work::Workflow => {
-            let workflows = Workflows::new(edition, "w", StepPlacement::Colocated, count);
+            let workflows = Workflows::new(model, "w", StepPlacement::Colocated, count);
             load::requests(servers, arguments, workflows, &[64]).await?
-        }
-        Work::AsyncWorkflow => {
-            let workflows =
-                Workflows::new(edition, "w", StepPlacement::Colocated, count).asynchronous();
-            load::requests(servers, arguments, workflows, &[64]).await?
-        }
-        Work::ClassAdds => {
-            let adds = Adds::new(edition, "durable add to a class", "c", count).of_class();
-            load::requests(servers, arguments, adds, &[1, 64, 256]).await?
         }
         Work::WorkflowAcross => {
-            let workflows = Workflows::new(edition, "a", StepPlacement::Distributed, count);
+            let workflows = Workflows::new(model, "a", StepPlacement::Distributed, count);
             load::requests(servers, arguments, workflows, &[64]).await?
         }
-        Work::Mixed => {
-            load::requests(servers, arguments, Mixed::new(edition, count), &[64]).await?
-        }
+        Work::Mixed => load::requests(servers, arguments, Mixed::new(model, count), &[64]).await?,
         Work::Ring => vec![load::ring(servers, arguments).await?],
         Work::Messages => curves::messages(servers, arguments).await?,
         Work::Timers => return load::timers(servers, arguments).await,
@@ -229,7 +214,7 @@ async fn on_servers(
             return background::beside(servers, arguments, work).await;
         }
         _ => {
-            let adds = Adds::new(edition, "durable add", "c", count);
+            let adds = Adds::new(model, "durable add", "c", count);
             load::requests(servers, arguments, adds, &[1, 64, 256]).await?
         }
     }))

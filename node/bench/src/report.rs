@@ -7,16 +7,16 @@ use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
 use super::machine::Machine;
-use super::workers::Edition;
+use super::workers::Model;
 
 /// All results of one run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
     /// The machine and version that were measured.
     pub machine: Machine,
-    /// The value of `--edition`.
+    /// The programming model of the measured workers.
     #[serde(default)]
-    pub edition: Edition,
+    pub model: Model,
     /// The throughput, latency and cost of each workload.
     pub rows: Vec<Row>,
     /// The results that are a single number, such as the startup time.

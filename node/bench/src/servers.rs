@@ -13,7 +13,7 @@ use namespaces::Network;
 use tempfile::TempDir;
 
 use super::process::{Nats, Process, free_port};
-use super::workers::{Edition, Script};
+use super::workers::{Model, Script};
 use crate::arguments::BenchArguments;
 use crate::layout::Layout;
 use crate::traffic::{Client, Connection};
@@ -32,7 +32,7 @@ pub(super) const FIRST: &str = "/v1/workers/Counter/instances/first";
 /// The configuration of the cluster.
 #[derive(Clone, Debug)]
 pub(super) struct Settings {
-    pub edition: Edition,
+    pub model: Model,
     pub nodes: u32,
     pub shards: u32,
     /// The number of raft groups, or `None` for the nodes' default.
@@ -53,7 +53,7 @@ pub(super) struct Settings {
 impl Settings {
     pub(super) fn new(arguments: &BenchArguments, nodes: u32) -> Settings {
         Settings {
-            edition: arguments.edition,
+            model: arguments.model(),
             nodes,
             shards: arguments.shards,
             groups: arguments.groups,
@@ -141,9 +141,7 @@ impl Servers {
             }
             servers.wait_until_ready().await?;
         }
-        servers
-            .deploy(&[settings.edition.scripts().counter])
-            .await?;
+        servers.deploy(&[settings.model.scripts().counter]).await?;
         servers.first_add(0).await?;
         servers.first_add_after = start.elapsed();
         if settings.nodes > settings.founders() {
@@ -285,7 +283,7 @@ impl Servers {
 
     /// Increments the `FIRST` counter through the node `index`. No workload increments that counter.
     pub(super) async fn first_add(&self, index: usize) -> anyhow::Result<()> {
-        let add = serde_json::from_str(self.settings.edition.add_message())?;
+        let add = serde_json::from_str(self.settings.model.add_message())?;
         let mut client = Client::new(vec![self.addresses[index]], 0);
         let reply = client
             .post(&format!("{FIRST}/messages"), None, &add)
@@ -377,21 +375,12 @@ async fn install(
         name: (*name).to_owned(),
         source: (*source).to_owned(),
     };
-    let mut request = DeployRequest {
+    let request = DeployRequest {
         files: scripts.iter().map(file).collect(),
-        modules: vec![file(&crate::workers::MANIFEST)],
         migrate,
         ..DeployRequest::default()
     };
-    let mut installed = client.post_json("/v1/programs", &request).await;
-    // `--node-binary` can name an earlier release, which has only its own retry rules.
-    if installed
-        .as_ref()
-        .is_err_and(|error| format!("{error:#}").contains("unknown field `retries`"))
-    {
-        request.modules.clear();
-        installed = client.post_json("/v1/programs", &request).await;
-    }
+    let installed = client.post_json("/v1/programs", &request).await;
     installed.context("cannot deploy the benchmark scripts")
 }
 

@@ -19,7 +19,7 @@ use crate::servers::Servers;
 use crate::stats::ClientStats;
 use crate::traffic::{Client, Reply};
 use crate::work::adds::Adds;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 /// The default requests per second. The rate is far below capacity, so that latencies do not include queueing.
 const RATE: u64 = 1_000;
@@ -43,7 +43,7 @@ async fn create_counters(
     arguments: &BenchArguments,
     family: &'static str,
 ) -> anyhow::Result<Arc<Job<Adds>>> {
-    let adds = Adds::new(arguments.edition, "add", family, arguments.workers);
+    let adds = Adds::new(arguments.model(), "add", family, arguments.workers);
     let job = prepare(servers, adds).await?;
     let each = Load {
         count: Some(arguments.workers),
@@ -64,7 +64,7 @@ pub(crate) async fn beside(
         _ => ("values of 8 MiB", "l"),
     };
     let job = create_counters(servers, arguments, family).await?;
-    servers.deploy(&[arguments.edition.scripts().blob]).await?;
+    servers.deploy(&[arguments.model().scripts().blob]).await?;
     let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
     let load = Load {
         rate: Some(arguments.rate.unwrap_or(RATE)),
@@ -122,7 +122,7 @@ fn others(
     work: Work,
     beside: &Arc<BackgroundProgress>,
 ) -> JoinSet<anyhow::Result<()>> {
-    let edition = servers.settings.edition;
+    let model = servers.settings.model;
     let mut others = JoinSet::new();
     match work {
         Work::Backup => {
@@ -131,12 +131,12 @@ fn others(
         }
         Work::Query => {
             let client = servers.client(0).with_long_timeout();
-            others.spawn(queries(client, edition, Arc::clone(beside)));
+            others.spawn(queries(client, model, Arc::clone(beside)));
         }
         _ => {
             for number in 0..LARGE_CLIENTS {
                 let client = servers.client(number).with_long_timeout();
-                others.spawn(large(client, edition, number, Arc::clone(beside)));
+                others.spawn(large(client, model, number, Arc::clone(beside)));
             }
         }
     }
@@ -154,12 +154,12 @@ async fn backups(mut client: Client, beside: Arc<BackgroundProgress>) -> anyhow:
 /// Queries all counters in a loop.
 async fn queries(
     mut client: Client,
-    edition: Edition,
+    model: Model,
     beside: Arc<BackgroundProgress>,
 ) -> anyhow::Result<()> {
-    let is_negative = match edition {
-        Edition::One => "s => s < 0",
-        Edition::Three => "s => s.total < 0",
+    let is_negative = match model {
+        Model::Trees => "s => s < 0",
+        Model::Workflows => "s => s.total < 0",
     };
     let mut request = QueryRequest {
         matches: Some(is_negative.to_owned()),
@@ -181,15 +181,15 @@ async fn queries(
 /// Sends large values to one instance in a loop.
 async fn large(
     mut client: Client,
-    edition: Edition,
+    model: Model,
     number: usize,
     beside: Arc<BackgroundProgress>,
 ) -> anyhow::Result<()> {
     let path = format!("/v1/workers/Blob/instances/{number}/messages");
     let text = "x".repeat(LARGE_BYTES);
-    let body = Bytes::from(match edition {
-        Edition::One => format!(r#"{{"type":"KEEP","text":"{text}"}}"#),
-        Edition::Three => format!(r#"{{"type":"keep","args":["{text}"]}}"#),
+    let body = Bytes::from(match model {
+        Model::Trees => format!(r#"{{"type":"KEEP","text":"{text}"}}"#),
+        Model::Workflows => format!(r#"{{"type":"keep","args":["{text}"]}}"#),
     });
     loop {
         let sent = client.call(Method::POST, &path, None, body.clone()).await?;

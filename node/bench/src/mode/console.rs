@@ -74,8 +74,8 @@ pub(crate) async fn console(
     let instances = arguments.up_to.unwrap_or(INSTANCES).max(INSTANCES_MIN);
     let steps = instances.min(STEPS);
     let (parcels, counter) = (
-        Job::new(Parcels::new(arguments.edition)),
-        Job::new(Adds::new(arguments.edition, "add", "console", 1)),
+        Job::new(Parcels::new(arguments.model())),
+        Job::new(Adds::new(arguments.model(), "add", "console", 1)),
     );
     servers.deploy(&parcels.work.scripts()).await?;
     progress::note(&format!(

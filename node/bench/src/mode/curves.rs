@@ -45,7 +45,7 @@ pub(crate) async fn workers(
     for count in powers(10, arguments.up_to.unwrap_or(UP_TO)) {
         let family = format!("of{count}-");
         let adds = Adds::new(
-            arguments.edition,
+            arguments.model(),
             &format!("add over {count} workers"),
             &family,
             count,
@@ -130,7 +130,7 @@ pub(crate) async fn messages(
             // Use a new instance for each round, so that its history starts with exactly `count` messages.
             let family = format!("after{count}-{number}-");
             let adds = Adds::new(
-                arguments.edition,
+                arguments.model(),
                 &format!("add to a worker after {count}"),
                 &family,
                 1,
@@ -163,7 +163,7 @@ pub(crate) async fn shards(arguments: &BenchArguments, nodes: u32) -> anyhow::Re
         };
         let servers = Servers::start(&settings).await?;
         let job = Job::new(Adds::new(
-            arguments.edition,
+            arguments.model(),
             "durable add",
             "c",
             arguments.workers,

@@ -52,7 +52,7 @@ pub(crate) async fn failover(
     output: Output,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let name = format!("add, {} × {}", arguments.kills, label(arguments));
-    let adds = Adds::new(arguments.edition, &name, "failover", arguments.workers);
+    let adds = Adds::new(arguments.model(), &name, "failover", arguments.workers);
     let job = Job::new(adds);
     servers.deploy(&job.work.scripts()).await?;
     let watch = Duration::from_secs(arguments.watch);

@@ -22,7 +22,7 @@ use crate::traffic::Client;
 use crate::work::adds::Adds;
 use crate::work::savers::Savers;
 use crate::work::{Operation, Workload};
-use crate::workers::Edition;
+use crate::workers::Model;
 
 /// The default requests per second, low enough that requests do not queue behind each other.
 const RATE: u64 = 1_000;
@@ -37,14 +37,14 @@ pub(crate) async fn isolation(
     servers: &Servers,
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
-    let savers = Job::new(Savers::new(arguments.edition, arguments.workers));
+    let savers = Job::new(Savers::new(arguments.model(), arguments.workers));
     servers.deploy(&savers.work.scripts()).await?;
     servers
-        .deploy(&[arguments.edition.scripts().runaway])
+        .deploy(&[arguments.model().scripts().runaway])
         .await?;
     progress::note(&format!("starting {} workers", arguments.workers));
     populate(servers, &savers, arguments.workers).await?;
-    let adds = prepare(servers, Adds::new(arguments.edition, "add", "i", COUNTERS)).await?;
+    let adds = prepare(servers, Adds::new(arguments.model(), "add", "i", COUNTERS)).await?;
     let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
     let load = Load {
         rate: Some(arguments.rate.unwrap_or(RATE)),
@@ -102,7 +102,7 @@ async fn beside_runaway(
 ) -> anyhow::Result<(Row, Duration)> {
     let mut client = servers.client(0).with_long_timeout();
     for key in 0..starts {
-        let start = start_request(servers.settings.edition, name, key);
+        let start = start_request(servers.settings.model, name, key);
         let sent = client
             .call(start.method, &start.path, None, start.body)
             .await?;
@@ -125,18 +125,18 @@ async fn beside_runaway(
 }
 
 /// Returns the request that sets off an instance of a runaway worker.
-fn start_request(edition: Edition, name: &str, key: u32) -> Operation {
+fn start_request(model: Model, name: &str, key: u32) -> Operation {
     let worker = format!("/v1/workers/{name}");
-    match edition {
-        Edition::One => Operation::post(
+    match model {
+        Model::Trees => Operation::post(
             format!("{worker}/messages"),
             json!({ "key": key }).to_string(),
         ),
-        Edition::Three if name == "Loop" => Operation::post(
+        Model::Workflows if name == "Loop" => Operation::post(
             format!("{worker}/instances/{key}/messages"),
             r#"{"type":"spin","args":[]}"#,
         ),
-        Edition::Three => Operation::post(format!("{worker}/instances"), "{}"),
+        Model::Workflows => Operation::post(format!("{worker}/instances"), "{}"),
     }
 }
 

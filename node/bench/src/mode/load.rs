@@ -50,7 +50,7 @@ pub(crate) async fn timers(
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let rate = arguments.rate.unwrap_or(TIMERS);
-    let job = prepare(servers, Timers::new(arguments.edition)).await?;
+    let job = prepare(servers, Timers::new(arguments.model())).await?;
     // Each pending timer blocks one client, so start twice as many clients as there will be pending timers.
     let waiting = rate * u64::try_from(DELAY.as_millis()).unwrap_or(u64::MAX) / 1000;
     let clients = u32::try_from(waiting * 2).unwrap_or(u32::MAX).max(64);

@@ -36,7 +36,7 @@ pub(crate) async fn migrate(
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let workers = arguments.workers;
-    let job = Job::new(Savers::new(arguments.edition, workers));
+    let job = Job::new(Savers::new(arguments.model(), workers));
     servers.deploy(&job.work.scripts()).await?;
     progress::note(&format!("starting {workers} workers"));
     populate(servers, &job, workers).await?;
@@ -73,7 +73,7 @@ pub(crate) async fn migrate(
 
 pub(super) async fn migrate_all(servers: &Servers, workers: u64) -> anyhow::Result<Migration> {
     let start = Instant::now();
-    let next = servers.settings.edition.scripts().saver_next;
+    let next = servers.settings.model.scripts().saver_next;
     let migrated = servers.migrate(next, MIGRATION_TIMEOUT).await?;
     let took = start.elapsed();
     let waits = || migrated.iter().flat_map(|worker| &worker.waits);

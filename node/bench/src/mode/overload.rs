@@ -31,7 +31,7 @@ pub(crate) async fn overload(
     let job = prepare(
         servers,
         Adds::new(
-            arguments.edition,
+            arguments.model(),
             "add under overload",
             "o",
             arguments.workers,

@@ -29,7 +29,7 @@ pub(crate) async fn past(
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let steps = arguments.up_to.unwrap_or(STEPS);
-    let job: Arc<Job<Adds>> = Job::new(Adds::new(arguments.edition, "add", "past", 1));
+    let job: Arc<Job<Adds>> = Job::new(Adds::new(arguments.model(), "add", "past", 1));
     servers.deploy(&job.work.scripts()).await?;
     populate(servers, &job, steps).await?;
     let mut client = servers.client(0).with_long_timeout();

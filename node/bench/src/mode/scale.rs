@@ -27,7 +27,6 @@ use crate::servers::{Servers, Settings};
 use crate::stats::ClientStats;
 use crate::work::Workload;
 use crate::work::adds::Adds;
-use crate::workers::Edition;
 
 /// The default number of clients for each node. Throttled nodes respond slowly, so saturating them takes many.
 const CLIENTS_PER_NODE: u32 = 128;
@@ -138,18 +137,12 @@ impl<'a> Subject<'a> {
         quota: f64,
     ) -> anyhow::Result<Subject<'a>> {
         let nodes = u32::try_from(cgroups.len())?;
-        let edition = if arguments.actors {
-            Edition::Three
-        } else {
-            arguments.edition
-        };
         let settings = Settings {
-            edition,
             direct: nodes > 1,
             ..Settings::new(arguments, nodes)
         };
         let servers = Servers::start(&settings).await?;
-        let adds = Adds::new(edition, "durable add", "c", arguments.workers);
+        let adds = Adds::new(arguments.model(), "durable add", "c", arguments.workers);
         let job = Job::new(if arguments.actors {
             adds.with_replies()
         } else {

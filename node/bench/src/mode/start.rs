@@ -44,7 +44,7 @@ pub(crate) async fn start(arguments: &BenchArguments, nodes: u32) -> anyhow::Res
 pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Figure>> {
     let mut servers = Servers::start(&Settings::new(arguments, nodes)).await?;
     let job = Job::new(Adds::new(
-        arguments.edition,
+        arguments.model(),
         "durable add",
         "restart",
         arguments.workers,

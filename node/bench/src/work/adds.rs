@@ -5,43 +5,26 @@ use bytes::Bytes;
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
 use crate::servers::Servers;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 /// A workload that increments counter instances whose keys share a prefix.
 pub(crate) struct Adds {
     name: String,
     family: String,
     tally: Tally,
-    kind: Kind,
+    model: Model,
     waits_for_reply: bool,
-}
-
-/// How the counter is written.
-#[derive(Clone, Copy)]
-enum Kind {
-    /// A command tree or an actor.
-    Counter(Edition),
-    /// A class of edition 1.
-    Class,
 }
 
 impl Adds {
     /// Creates a workload over `counters` counters with the key prefix `family`.
-    pub(crate) fn new(edition: Edition, name: &str, family: &str, counters: u64) -> Adds {
+    pub(crate) fn new(model: Model, name: &str, family: &str, counters: u64) -> Adds {
         Adds {
             name: name.to_owned(),
             family: family.to_owned(),
             tally: Tally::new(counters),
-            kind: Kind::Counter(edition),
+            model,
             waits_for_reply: false,
-        }
-    }
-
-    /// Uses the counter that is written as a class.
-    pub(crate) fn of_class(self) -> Adds {
-        Adds {
-            kind: Kind::Class,
-            ..self
         }
     }
 
@@ -54,11 +37,7 @@ impl Adds {
     }
 
     fn path(&self, counter: u64) -> String {
-        let worker = match self.kind {
-            Kind::Counter(_) => "Counter",
-            Kind::Class => "ClassCounter",
-        };
-        format!("/v1/workers/{worker}/instances/{}{counter}", self.family)
+        format!("/v1/workers/Counter/instances/{}{counter}", self.family)
     }
 
     /// Returns a request that reads the counter incremented by operation `number`.
@@ -73,20 +52,11 @@ impl Workload for Adds {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![match self.kind {
-            Kind::Counter(edition) => edition.scripts().counter,
-            Kind::Class => (
-                "class_counter.js",
-                include_str!("../workers/class_counter.js"),
-            ),
-        }]
+        vec![self.model.scripts().counter]
     }
 
     fn operation(&self, number: u64) -> Operation {
-        let message = match self.kind {
-            Kind::Counter(edition) => edition.add_message(),
-            Kind::Class => r#"{"type":"add","args":[1]}"#,
-        };
+        let message = self.model.add_message();
         let route = if self.waits_for_reply {
             "/messages?wait=reply"
         } else {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::tally::read_or_zero;
 use super::{Operation, Script, Workload};
 use crate::servers::Servers;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 const GATHERER: &str = "/v1/workers/FanGatherer/instances/default";
 /// How long forwarded messages may take to reach the receiver after the last client request was acknowledged.
@@ -17,16 +17,16 @@ const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct FanIn {
-    edition: Edition,
+    model: Model,
     senders: u64,
     acknowledged: AtomicU64,
     uncertain: AtomicU64,
 }
 
 impl FanIn {
-    pub(crate) fn new(edition: Edition, senders: u64) -> FanIn {
+    pub(crate) fn new(model: Model, senders: u64) -> FanIn {
         FanIn {
-            edition,
+            model,
             senders,
             acknowledged: AtomicU64::new(0),
             uncertain: AtomicU64::new(0),
@@ -44,14 +44,14 @@ impl Workload for FanIn {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![self.edition.scripts().fan_in]
+        vec![self.model.scripts().fan_in]
     }
 
     fn operation(&self, number: u64) -> Operation {
         let sender = number % self.senders;
-        let message = match self.edition {
-            Edition::One => r#"{"type":"PASS"}"#,
-            Edition::Three => r#"{"type":"pass","args":[]}"#,
+        let message = match self.model {
+            Model::Trees => r#"{"type":"PASS"}"#,
+            Model::Workflows => r#"{"type":"pass","args":[]}"#,
         };
         Operation::post(
             format!("/v1/workers/FanSender/instances/s{sender}/messages"),

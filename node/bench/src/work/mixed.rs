@@ -8,7 +8,7 @@ use super::adds::Adds;
 use super::workflow::{StepPlacement, Workflows};
 use super::{Operation, Script, Workload};
 use crate::servers::{FIRST, Servers};
-use crate::workers::Edition;
+use crate::workers::Model;
 
 enum Kind {
     Add,
@@ -27,10 +27,10 @@ const NONE: u64 = u64::MAX;
 
 impl Mixed {
     /// Creates a workload with `workers` counters, and the same number of instances that perform workflow steps.
-    pub(crate) fn new(edition: Edition, workers: u64) -> Mixed {
+    pub(crate) fn new(model: Model, workers: u64) -> Mixed {
         Mixed {
-            adds: Adds::new(edition, "", "mixed", workers),
-            workflows: Workflows::new(edition, "mixed", StepPlacement::Colocated, workers),
+            adds: Adds::new(model, "", "mixed", workers),
+            workflows: Workflows::new(model, "mixed", StepPlacement::Colocated, workers),
             added: AtomicU64::new(NONE),
         }
     }

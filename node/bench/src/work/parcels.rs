@@ -9,21 +9,21 @@ use serde_json::json;
 
 use super::{Operation, Script, Workload};
 use crate::servers::Servers;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 /// The number of values of the label `depot`. The label `customer` has a different value for each instance.
 const DEPOTS: u64 = 7;
 
 /// Creates one instance per operation. Of every ten, one fails, four complete and five keep waiting.
 pub(crate) struct Parcels {
-    edition: Edition,
+    model: Model,
     created: AtomicU64,
 }
 
 impl Parcels {
-    pub(crate) fn new(edition: Edition) -> Parcels {
+    pub(crate) fn new(model: Model) -> Parcels {
         Parcels {
-            edition,
+            model,
             created: AtomicU64::new(0),
         }
     }
@@ -35,7 +35,7 @@ impl Workload for Parcels {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![self.edition.scripts().parcel]
+        vec![self.model.scripts().parcel]
     }
 
     fn operation(&self, number: u64) -> Operation {
@@ -51,12 +51,12 @@ impl Workload for Parcels {
         let scan =
             json!({ "type": "SCAN", "depot": depot, "customer": customer, "outcome": outcome });
         let key = format!("parcel-{number}");
-        match self.edition {
-            Edition::One => Operation::post(
+        match self.model {
+            Model::Trees => Operation::post(
                 format!("/v1/workers/Parcel/instances/{key}/messages?wait=turn"),
                 scan.to_string(),
             ),
-            Edition::Three => Operation::post(
+            Model::Workflows => Operation::post(
                 "/v1/workers/Parcel/instances?wait=turn".to_owned(),
                 json!({ "key": key, "input": scan }).to_string(),
             ),

@@ -16,7 +16,7 @@ use crate::measure::UsageSnapshot;
 use crate::progress;
 use crate::report::{Row, median};
 use crate::servers::Servers;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 /// The hops per token in a trial round, whose speed determines how many hops the measured rounds make.
 const TRIAL_HOPS: u64 = 200;
@@ -43,7 +43,7 @@ impl<'a> Ring<'a> {
         tokens: u32,
     ) -> anyhow::Result<Ring<'a>> {
         servers
-            .deploy(&[servers.settings.edition.scripts().ring])
+            .deploy(&[servers.settings.model.scripts().ring])
             .await?;
         let starts = (0..workers).map(|number| start_worker(servers, number, workers));
         stream::iter(starts)
@@ -77,9 +77,9 @@ impl<'a> Ring<'a> {
     async fn round(&mut self, hops: u64) -> anyhow::Result<Row> {
         let before = UsageSnapshot::now(self.servers).await?;
         let mut client = self.servers.client(0);
-        let token = match self.servers.settings.edition {
-            Edition::One => json!({ "type": "TOKEN", "left": hops }),
-            Edition::Three => json!({ "type": "pass", "args": [hops] }),
+        let token = match self.servers.settings.model {
+            Model::Trees => json!({ "type": "TOKEN", "left": hops }),
+            Model::Workflows => json!({ "type": "pass", "args": [hops] }),
         };
         for number in 0..u64::from(self.tokens) {
             let index = number * self.workers / u64::from(self.tokens);
@@ -135,10 +135,10 @@ impl<'a> Ring<'a> {
             let path = format!("/v1/workers/Ring/instances/{number}");
             let mut client = self.servers.client(number as usize);
             let view: InstanceView = client.get(&path).await?;
-            anyhow::Ok(match self.servers.settings.edition {
+            anyhow::Ok(match self.servers.settings.model {
                 // The tree has no state, but each turn after its start receives a token.
-                Edition::One => view.step.saturating_sub(1),
-                Edition::Three => tally::number(&view),
+                Model::Trees => view.step.saturating_sub(1),
+                Model::Workflows => tally::number(&view),
             })
         });
         let steps: Vec<u64> = stream::iter(reads)
@@ -165,13 +165,13 @@ impl<'a> Ring<'a> {
 
 async fn start_worker(servers: &Servers, number: u64, workers: u64) -> anyhow::Result<()> {
     let next = ((number + 1) % workers).to_string();
-    let start = match servers.settings.edition {
-        Edition::One => {
+    let start = match servers.settings.model {
+        Model::Trees => {
             let config = json!({ "next": { "$address": format!("Ring/{next}") } });
             let body = json!({ "key": number.to_string(), "config": config });
             Operation::post("/v1/workers/Ring/instances".to_owned(), body.to_string())
         }
-        Edition::Three => Operation::post(
+        Model::Workflows => Operation::post(
             format!("/v1/workers/Ring/instances/{number}/messages"),
             json!({ "type": "link", "args": [next] }).to_string(),
         ),

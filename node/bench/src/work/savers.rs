@@ -12,13 +12,13 @@ use bytes::Bytes;
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
 use crate::servers::Servers;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 /// The number of instances per query page.
 const PAGE: usize = 1_000;
 
 pub(crate) struct Savers {
-    edition: Edition,
+    model: Model,
     tally: Tally,
     is_moved: AtomicBool,
     acknowledged_since: AtomicU64,
@@ -34,9 +34,9 @@ struct InstanceStates {
 }
 
 impl Savers {
-    pub(crate) fn new(edition: Edition, workers: u64) -> Savers {
+    pub(crate) fn new(model: Model, workers: u64) -> Savers {
         Savers {
-            edition,
+            model,
             tally: Tally::new(workers),
             is_moved: AtomicBool::new(false),
             acknowledged_since: AtomicU64::new(0),
@@ -77,12 +77,12 @@ impl Workload for Savers {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![self.edition.scripts().saver]
+        vec![self.model.scripts().saver]
     }
 
     fn operation(&self, number: u64) -> Operation {
         let path = path(self.tally.counter_for(number)) + "/messages";
-        Operation::post(path, self.edition.add_message())
+        Operation::post(path, self.model.add_message())
     }
 
     fn done(&self, number: u64, _response: &Bytes) -> Result<(), String> {
@@ -135,9 +135,9 @@ fn path(worker: u64) -> String {
 
 async fn read(servers: &Servers, workers: usize) -> anyhow::Result<InstanceStates> {
     let mut observed = InstanceStates::none(workers);
-    let select = match servers.settings.edition {
-        Edition::One => "(s, w) => w.states",
-        Edition::Three => "s => s.counted === undefined ? [s.total] : [s.total, s.counted]",
+    let select = match servers.settings.model {
+        Model::Trees => "(s, w) => w.states",
+        Model::Workflows => "s => s.counted === undefined ? [s.total] : [s.total, s.counted]",
     };
     let mut request = QueryRequest {
         select: Some(select.to_owned()),
@@ -164,7 +164,7 @@ mod tests {
 
     /// Returns a workload of two counters that has made three increments, the last one after the migration.
     fn savers() -> Savers {
-        let savers = Savers::new(Edition::Three, 2);
+        let savers = Savers::new(Model::Workflows, 2);
         let done = |number| savers.done(number, &Bytes::new()).unwrap();
         done(0);
         done(1);

@@ -13,19 +13,19 @@ use serde_json::json;
 use super::workflow::result;
 use super::{Operation, Script, Workload};
 use crate::servers::Servers;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 pub(crate) const DELAY: Duration = Duration::from_millis(500);
 
 pub(crate) struct Timers {
-    edition: Edition,
+    model: Model,
     late_ms: Mutex<Histogram<u64>>,
 }
 
 impl Timers {
-    pub(crate) fn new(edition: Edition) -> Timers {
+    pub(crate) fn new(model: Model) -> Timers {
         Timers {
-            edition,
+            model,
             late_ms: Mutex::new(Histogram::new(3).expect("three digits are allowed")),
         }
     }
@@ -43,17 +43,17 @@ impl Workload for Timers {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![self.edition.scripts().timer]
+        vec![self.model.scripts().timer]
     }
 
     fn operation(&self, _number: u64) -> Operation {
         let ms = u64::try_from(DELAY.as_millis()).unwrap_or(u64::MAX);
-        match self.edition {
-            Edition::One => Operation::post(
+        match self.model {
+            Model::Trees => Operation::post(
                 "/v1/workers/Timer/messages?wait=outcome".to_owned(),
                 json!({ "ms": ms }).to_string(),
             ),
-            Edition::Three => Operation::post(
+            Model::Workflows => Operation::post(
                 "/v1/workers/Timer/instances?wait=outcome".to_owned(),
                 json!({ "input": { "ms": ms } }).to_string(),
             ),

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
 use crate::servers::Servers;
-use crate::workers::Edition;
+use crate::workers::Model;
 
 const STEPS: u64 = 5;
 
@@ -21,44 +21,25 @@ pub(crate) enum StepPlacement {
 }
 
 pub(crate) struct Workflows {
-    edition: Edition,
+    model: Model,
     family: &'static str,
     steps: StepPlacement,
     done: Tally,
-    is_async: bool,
 }
 
 impl Workflows {
     /// Creates a workload in which `workers` instances, with the key prefix `family`, perform the workflows' steps.
     pub(crate) fn new(
-        edition: Edition,
+        model: Model,
         family: &'static str,
         steps: StepPlacement,
         workers: u64,
     ) -> Workflows {
         Workflows {
-            edition,
+            model,
             family,
             steps,
             done: Tally::new(workers),
-            is_async: false,
-        }
-    }
-
-    /// Uses the workflow that is written as an async function of edition 1.
-    pub(crate) fn asynchronous(self) -> Workflows {
-        Workflows {
-            edition: Edition::One,
-            is_async: true,
-            ..self
-        }
-    }
-
-    fn worker(&self) -> &'static str {
-        if self.is_async {
-            "AsyncWorkflow"
-        } else {
-            "Workflow"
         }
     }
 
@@ -84,35 +65,29 @@ impl Workload for Workflows {
             StepPlacement::Colocated => "",
             StepPlacement::Distributed => " across shards",
         };
-        let form = if self.is_async { "async " } else { "" };
-        format!("{form}workflow of {STEPS} durable steps{across}")
+        format!("workflow of {STEPS} durable steps{across}")
     }
 
     fn scripts(&self) -> Vec<Script> {
-        if self.is_async {
-            vec![(
-                "async_workflow.js",
-                include_str!("../workers/async_workflow.js"),
-            )]
-        } else {
-            vec![self.edition.scripts().workflow]
-        }
+        vec![self.model.scripts().workflow]
     }
 
     fn operation(&self, number: u64) -> Operation {
         let keys = self
             .step_instances(number)
             .map(|index| format!("{}{index}", self.family));
-        let start = match self.edition {
-            Edition::One => {
-                let address = |key| json!({ "$address": format!("{}Step/{key}", self.worker()) });
+        let start = match self.model {
+            Model::Trees => {
+                let address = |key| json!({ "$address": format!("WorkflowStep/{key}") });
                 let steps: Vec<_> = keys.map(address).collect();
                 json!({ "key": self.key(number), "message": { "steps": steps } })
             }
-            Edition::Three => json!({ "key": self.key(number), "input": keys.collect::<Vec<_>>() }),
+            Model::Workflows => {
+                json!({ "key": self.key(number), "input": keys.collect::<Vec<_>>() })
+            }
         };
         Operation::post(
-            format!("/v1/workers/{}/instances?wait=outcome", self.worker()),
+            "/v1/workers/Workflow/instances?wait=outcome".to_owned(),
             start.to_string(),
         )
     }
@@ -139,13 +114,7 @@ impl Workload for Workflows {
     }
 
     async fn check(&self, servers: &Servers) -> anyhow::Result<String> {
-        let path = |index| {
-            format!(
-                "/v1/workers/{}Step/instances/{}{index}",
-                self.worker(),
-                self.family
-            )
-        };
+        let path = |index| format!("/v1/workers/WorkflowStep/instances/{}{index}", self.family);
         let summary = self.done.check(servers, path).await?;
         Ok(format!("steps: {summary}"))
     }
