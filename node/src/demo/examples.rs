@@ -54,7 +54,6 @@ const SCRIPTS: &[(&str, &str)] = &[
         include_str!("../../../examples/workflows/booking.ts"),
     ),
 ];
-const MANIFEST: &str = include_str!("../../../examples/workflows/troupe.project.json");
 const TRANSACTIONS: &str = include_str!("../../../examples/data/transactions.jsonl");
 
 /// The largest transfer that the example's ledger accepts. Must match `TRANSFER_LIMIT` in `ledger.js`.
@@ -136,8 +135,7 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
         .iter()
         .map(|(name, source)| json!({ "name": name, "source": source }))
         .collect();
-    let manifest = json!({ "name": "workflows/troupe.project.json", "source": MANIFEST });
-    let request = json!({ "files": files, "modules": [manifest] });
+    let request = json!({ "files": files });
     let mut client = cluster.client(0).with_timeout(SETTLE_WITHIN);
     // On a busy machine, one attempt can outlast the client's own retries. Deploying twice changes nothing.
     let reply = until_ok(async || client.post("/v1/programs", None, &request).await).await?;

@@ -26,8 +26,6 @@ const SCRIPTS: [(&str, &str); 4] = [
     ),
 ];
 
-const PROJECT: &str = include_str!("../../../examples/shop/troupe.project.json");
-
 const PRODUCTS: [(&str, u64); 5] = [
     ("mug", 1400),
     ("lamp", 5900),
@@ -60,8 +58,7 @@ pub(super) async fn open(
     service::serve(cluster, &payments, answer_payment).await?;
     let mut client = cluster.client(0).with_timeout(SETTLE_WITHIN);
     let files = SCRIPTS.map(|(name, source)| json!({ "name": name, "source": source }));
-    let project = json!({ "name": compiler::modules::MANIFEST, "source": PROJECT });
-    let request = json!({ "files": files, "modules": [project] });
+    let request = json!({ "files": files });
     post(&mut client, "/programs", None, &request).await?;
     // The second line is invalid, so that the console has a dead letter to show.
     let manifest = json!({ "type": "announce", "args": ["delivery-1", "mug,40\nlamp;12", 1] });
