@@ -37,7 +37,7 @@ PATTERNS = {
     Group.SLOW: [
         "seeded_bugs_in_nodes_are_caught",
         "the_kept_demo_has_failing_orders_and_stops_cleanly",
-        "async_orders_are_charged_once_across_failovers_and_a_migration",
+        "workflow_orders_are_charged_once_across_failovers_and_a_migration",
         "bench::adds_are_measured_beside",
         "bench::bus_outages_and_partitions_are_measured",
         "bench::curves_have_a_row_for_each_size",
@@ -81,7 +81,7 @@ PATTERNS = {
         "snapshots::a_trap_leaves_the_worker_as_it_was",
         # CI runs similar tests with workflows and actors.
         "/cluster_simulation one_seed",
-        "bench::command_trees_are_measured_without_an_edition",
+        "bench::command_trees_are_measured",
         "every_acknowledged_add_survives_faults_and_is_applied_once_by_a_tree",
         "payments::stored::edition_2_pays_as_intended",
         "migrations::stored::no_async_worker_moves_wrongly",

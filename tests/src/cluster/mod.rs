@@ -191,24 +191,17 @@ impl Cluster {
     }
 
     /// Deploys scripts, given as name and source, through the first running node. Panics if the deploy is rejected.
-    /// Workflows and actors get the retry rules of new projects.
     pub fn deploy(&self, files: &[(&str, &str)]) -> Value {
-        let is_edition_3 = files
-            .iter()
-            .any(|(_, source)| source.contains("= workflow(") || source.contains("= actor("));
-        let (name, source) = crate::MANIFEST;
-        let modules =
-            Vec::from_iter(is_edition_3.then(|| json!({ "name": name, "source": source })));
         let files: Vec<Value> = files
             .iter()
             .map(|(name, source)| json!({ "name": name, "source": source }))
             .collect();
         // On a busy machine, a leader can change during a deploy. Deploying again completes it.
         let response = until("a deploy with a known outcome", 3 * TIMEOUT, || {
-            let response = self.any().http().post(
-                "/v1/programs",
-                &json!({ "files": files, "modules": modules }),
-            );
+            let response = self
+                .any()
+                .http()
+                .post("/v1/programs", &json!({ "files": files }));
             (response.body["code"] != "E-outcome-unknown").then_some(response)
         });
         response.expect(200).body

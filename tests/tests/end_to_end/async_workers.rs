@@ -1,4 +1,4 @@
-//! Tests async and class workers through the command line, HTTP and the bus: replies, inspection, the past and tests.
+//! Tests actors and workflows through the command line, HTTP and the bus: replies, inspection, the past and tests.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,8 +8,9 @@ use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 use tests::nats_client::NatsClient;
 use tests::wait::{TIMEOUT, until};
 
-const SHOP: &str = "let calls = 0;
-export const Counter = act(class {
+const SHOP: &str = "import { actor, remote, service, sleep, until, workflow } from 'troupe';
+let calls = 0;
+export const Counter = actor(class {
   total = 0;
   add(amount) {
     calls += 1;
@@ -22,18 +23,21 @@ export const Counter = act(class {
   ask(key) { return remote(Counter, key).ask('a'); }
 }, { labels: s => ({ size: s.total > 2 ? 'large' : 'small' }) });
 
-async function shipment(order) {
-  const { carrier } = await receive(m => m.type === 'shipped', { timeout: '7d' });
-  return `${order} by ${carrier}`;
+async function shipment(order, notice) {
+  await until(() => notice.carrier, { timeout: '7d' });
+  return `${order} by ${notice.carrier}`;
 }
 
-export const Order = act(async (self, { config }) => {
-  const price = await remote(Counter, 'sold').add(config.cents);
-  const shipped = await shipment(config.id);
-  return { price, shipped };
+export const Order = workflow(class {
+  async run(input) {
+    const price = await remote(Counter, 'sold').add(input.cents);
+    const shipped = await shipment(input.id, this);
+    return { price, shipped };
+  }
+  shipped({ carrier }) { this.carrier = carrier; }
 });
 
-export const Quote = act(async () => await remote('Bank').rate('EUR') + 1);
+export const Quote = workflow(async () => await service('Bank').rate('EUR') + 1);
 ";
 
 /// Runs a command whose arguments are separated by `|` if it has one, and otherwise by spaces.
@@ -51,7 +55,7 @@ fn shop() -> tempfile::TempDir {
 }
 
 #[test]
-fn a_class_replies_to_the_clients_that_wait() {
+fn an_actor_replies_to_the_clients_that_wait() {
     let (cluster, directory) = (Cluster::single(&Options::default()), shop());
     cluster.deploy(&[("shop.js", SHOP)]);
     let troupe = |words: &str| troupe(Some(&cluster), directory.path(), words);
@@ -78,7 +82,7 @@ fn a_class_replies_to_the_clients_that_wait() {
             .json(),
         10
     );
-    let shown = troupe("get Counter/apples").expect_code(0);
+    let shown = troupe("get Counter/apples --verbose").expect_code(0);
     shown.prints(&[
         r#"{"total":5}"#,
         "size=large",
@@ -133,7 +137,7 @@ fn check_deadlock(troupe: &dyn Fn(&str) -> CommandOutput) {
 }
 
 #[test]
-fn a_class_replies_on_the_bus() {
+fn an_actor_replies_on_the_bus() {
     let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[("shop.js", SHOP)]);
     let mut client = NatsClient::connect(cluster.bus().port());
@@ -155,27 +159,27 @@ fn a_class_replies_on_the_bus() {
 }
 
 #[test]
-fn a_suspended_function_is_inspected_debugged_forked_and_recorded() {
+fn a_waiting_workflow_is_inspected_debugged_forked_and_recorded() {
     let (cluster, directory) = (Cluster::single(&Options::default()), shop());
     cluster.deploy(&[("shop.js", SHOP)]);
     let troupe = |words: &str| troupe(Some(&cluster), directory.path(), words);
-    troupe(r#"start Order --key o1 --config {"id":"o1","cents":40}"#).expect_code(0);
+    troupe(r#"start Order --key o1 --input {"id":"o1","cents":40}"#).expect_code(0);
     let waiting = until("the order to wait for its shipment", TIMEOUT, || {
         Some(troupe("get Order/o1"))
-            .filter(|shown| shown.stdout.contains("waits for a message, until"))
+            .filter(|shown| shown.stdout.contains("waits for a condition, until"))
     });
-    waiting.prints(&["at shipment (shop.js:16)", "shop.js:22"]);
+    waiting.prints(&["at shipment (shop.js:17)", "shop.js:24"]);
     troupe(r#"send Order/o1 {"type":"shipped","carrier":"ship"} --wait outcome"#)
         .expect_code(0)
         .prints(&["o1 by ship"]);
 
     let debug = |words: &str| troupe(&format!("debug|Order/o1|--do|{words}")).expect_code(0);
-    debug("at 2; print [order, price, config.id]")
-        .prints(&["at shipment (shop.js:16)", r#"["o1",40,"o1"]"#]);
+    debug("at 2; print [order, price, input.id]")
+        .prints(&["at shipment (shop.js:17)", r#"["o1",40,"o1"]"#]);
     debug("at 3; in; print carrier + '!'; next").prints(&[
-        "1 of 2  shop.js:17",
+        "1 of 3  shop.js:27",
         r#""ship!""#,
-        "2 of 2  shop.js:23",
+        "2 of 3  shop.js:18",
     ]);
     troupe("debug|Counter/sold|--do|at 2; in; next; print this.total + amount + calls")
         .expect_code(0)
@@ -221,7 +225,7 @@ test('throws without a caller', async () => {
   expect(counter.deadLetters.length).toBe(1);
 });
 test('is refused by a worker', async () => {
-  const order = new Order({ config: { cents: -1 } });
+  const order = new Order({ input: { cents: -1 } });
   await order.answer('Counter', { add: amount => refuse(Object.assign(new RangeError('negative'), { amount })) });
   expect([order.status, order.error.code, order.error.message]).toEqual(['failed', 'E0330', 'negative']);
 });
@@ -229,7 +233,7 @@ test('forgets', () => new Counter({ key: 'a' }).call({ type: 'forget' }));
 ";
 
 #[test]
-fn classes_and_functions_run_and_are_tested_without_a_cluster() {
+fn actors_and_workflows_run_and_are_tested_without_a_cluster() {
     let directory = shop();
     let troupe = |words: &str| troupe(None, directory.path(), words);
     let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();
@@ -256,9 +260,9 @@ fn classes_and_functions_run_and_are_tested_without_a_cluster() {
 #[test]
 fn the_mock_of_a_worker_receives_and_returns_the_types_that_the_worker_would() {
     let directory = tempfile::tempdir().unwrap();
-    let script = "'use edition 2';
-export const Echo = act(class { echo(value) { return value; } });
-export const Main = act(async () => {
+    let script = "import { actor, remote, workflow } from 'troupe';
+export const Echo = actor(class { echo(value) { return value; } });
+export const Main = workflow(async () => {
   const sent = [new Date(0), Infinity, 5n, new Map([[1, new Set([2])]]), new Uint8Array([7]), new RangeError('no'), undefined];
   const [date, limit, big, map, bytes, error, nothing] = await remote(Echo, 'a').echo(sent);
   return [date.getTime(), limit > 1, big === 5n, map.get(1).has(2), bytes[0], error.name, nothing === undefined];

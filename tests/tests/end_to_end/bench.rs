@@ -9,15 +9,8 @@ use tests::machines::Host;
 use tests::services::{Process, nats_server};
 use tests::wait::{TIMEOUT, until};
 
-/// Runs a benchmark of workflows and actors.
-fn bench(work: &[&str], more: &[&str]) -> Value {
-    let results = bench_with_default_edition(work, &[more, &["--edition", "3"]].concat());
-    assert_eq!(results["edition"], "3");
-    results
-}
-
 /// Runs a benchmark with tiny parameters and returns its JSON results.
-fn bench_with_default_edition(work: &[&str], more: &[&str]) -> Value {
+fn bench(work: &[&str], more: &[&str]) -> Value {
     let mut arguments = vec!["bench"];
     arguments.extend(work);
     arguments.extend(["--seconds", "1", "--rounds", "1", "--workers", "20"]);
@@ -51,6 +44,7 @@ fn number(row: &Value, path: &str) -> f64 {
 #[test]
 fn adds_and_hops_are_measured_with_their_costs() {
     let results = bench(&["adds", "ring"], &["--clients", "4", "--shards", "2"]);
+    assert_eq!(results["model"], "workflows");
     assert!(number(&results, "/machine/flush_ms") > 0.0);
     for work in ["durable add", "hop in a ring"] {
         let row = row(&results, work);
@@ -68,22 +62,12 @@ fn adds_and_hops_are_measured_with_their_costs() {
 
 #[test]
 fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
-    let work = [
-        "fan-in",
-        "workflow",
-        "async-workflow",
-        "class-adds",
-        "workflow-across",
-        "timers",
-        "mixed",
-    ];
+    let work = ["fan-in", "workflow", "workflow-across", "timers", "mixed"];
     let results = bench(&work, &["--rate", "10", "--clients", "8", "--shards", "2"]);
     for work in [
         "message, many to one",
         "workflow of 5 durable steps",
         "workflow of 5 durable steps across shards",
-        "async workflow of 5 durable steps",
-        "durable add to a class",
         "timer, beyond its delay",
         "mixed: adds, reads, workflows",
     ] {
@@ -95,12 +79,13 @@ fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
     assert!(figure(&results, "timer delay in shard time, maximum") >= 0.0);
 }
 
-/// Covers every benchmark that has a script or a request of its own for edition 1. Each verifies its own results.
+/// Covers every benchmark that has a script or a request of its own for trees. Each verifies its own results.
 #[test]
-fn command_trees_are_measured_without_an_edition() {
+fn command_trees_are_measured() {
     let work = "adds ring fan-in workflow workflow-across timers mixed past migrate query large isolation console";
     let work: Vec<&str> = work.split(' ').collect();
     let more = [
+        "--trees",
         "--rate",
         "20",
         "--clients",
@@ -110,8 +95,8 @@ fn command_trees_are_measured_without_an_edition() {
         "--up-to",
         "100",
     ];
-    let results = bench_with_default_edition(&work, &more);
-    assert_eq!(results["edition"], "1");
+    let results = bench(&work, &more);
+    assert_eq!(results["model"], "trees");
     for work in [
         "durable add",
         "hop in a ring",

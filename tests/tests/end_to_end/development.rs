@@ -30,8 +30,7 @@ impl Project {
     }
 
     fn declare(&self, field: &str, value: &Value) {
-        let manifest =
-            json!({ "name": "shop", "edition": 3, "entries": ["inbox.js"], field: value });
+        let manifest = json!({ "name": "shop", "entries": ["inbox.js"], field: value });
         self.write("troupe.project.json", &manifest.to_string());
     }
 

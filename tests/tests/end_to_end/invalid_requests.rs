@@ -13,7 +13,7 @@ const WRONG: &[(&str, &str, &str, u16, &str)] = &[
     ("POST", "/v1/workers/Counter/messages", "{\"type\":", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/messages", "", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/messages", "{} {}", 400, "E-bad-body"),
-    // Only earlier editions reserve names that start with a dollar sign.
+    // Only command trees reserve names that start with a dollar sign.
     ("POST", "/v1/workers/Errand/messages", "{\"$x\": 1}", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/instances/a/messages", "nonsense", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/messages?wait=forever", "{}", 400, "E-bad-request"),

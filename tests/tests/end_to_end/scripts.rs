@@ -44,7 +44,7 @@ export const Errand = workflow(class {
 "#,
 );
 
-/// Like [`COUNTER`], as a tree of edition 1. Any message other than `add` emits the sum.
+/// Like [`COUNTER`], as a command tree. Any message other than `add` emits the sum.
 pub(crate) const TREE_COUNTER: (&str, &str) = (
     "counter.js",
     r#"
@@ -63,7 +63,7 @@ export const Counter = act((self, { outbox }) =>
 "#,
 );
 
-/// Like [`ERRAND`], as a tree of edition 1. A message to its name starts a run.
+/// Like [`ERRAND`], as a command tree. A message to its name starts a run.
 pub(crate) const TREE_ERRAND: (&str, &str) = (
     "errand.js",
     r#"

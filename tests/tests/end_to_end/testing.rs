@@ -94,11 +94,12 @@ export const hex = text => Buffer.from(text).toString('hex'), read = () => readF
             "shop.ts",
             "import { createHash } from 'node:crypto';
 import { hex } from 'new';
+import { workflow } from 'troupe';
 import limits from './limits.json';
 export const HOST = new URL('https://shop.example/a/../b').pathname + hex('a') + limits.items;
 export const digest = (text: string) => createHash('sha256').update(text).digest('hex');
 export class Price { static format = new Intl.NumberFormat('de-DE').format }
-export const Event = act(async () => digest(HOST));",
+export const Event = workflow(async () => digest(HOST));",
         ),
         (
             "helper.js",

@@ -1,4 +1,4 @@
-//! Tests edition 3 through the command line: starts, deploys without flags, and runs that continue.
+//! Tests workflows and actors through the command line: starts, deploys without flags, and runs that continue.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -57,14 +57,6 @@ impl Shop {
 
     fn with_options(source: &str, options: &Options) -> Shop {
         let shop = Shop(Cluster::single(options), tempfile::tempdir().unwrap());
-        shop.deploy(source).expect_code(0);
-        shop
-    }
-
-    fn with_retries(source: &str, options: &Options, retries: &str) -> Shop {
-        let shop = Shop(Cluster::single(options), tempfile::tempdir().unwrap());
-        let manifest = serde_json::json!({ "edition": 3, "retries": retries }).to_string();
-        std::fs::write(shop.1.path().join("troupe.project.json"), manifest).unwrap();
         shop.deploy(source).expect_code(0);
         shop
     }
@@ -222,41 +214,6 @@ export const Caller = actor(class { ask() { return step('ask', request); } });";
         assert_eq!(shop.call("Caller/1 ask"), version);
     }
     shop.troupe("replay Caller/1").expect_code(0);
-}
-
-#[test]
-fn edition_2_can_upgrade_a_loop_and_continue_after_its_retries() {
-    let source = "'use edition 2';
-import { upgrade } from 'troupe';
-export const Ticker = act(async () => {
-  for (let round = 0; ; round++) {
-    await upgrade();
-    if (round > 0 && 'first' !== 'fir' + 'st') return round;
-    await step('tick', () => sleep(1000));
-  }
-});
-export const Stock = act(class {
-  count = 0;
-  add(count) { return this.count += count; }
-  take() { if (this.count === 0) throw Object.assign(new Error('sold out'), { passing: true }); return --this.count; }
-});
-export const Order = act(async () => {
-  await step('charge', () => remote(Stock, 'paid').add(1));
-  return step('ship', () => remote(Stock, 1).take(), { retry: { attempts: 2, backoff: 10 }, timeout: '1m' });
-});";
-    let shop = Shop::with(source);
-    shop.troupe("start Ticker --key 1").expect_code(0);
-    shop.troupe("start Order --key 1").expect_code(0);
-    shop.await_status("Order/1", "failed");
-    shop.call("Stock/1 add 5");
-    shop.troupe("resume Order/1").expect_code(0);
-    assert_eq!(shop.await_status("Order/1", "completed")["result"], 4);
-    assert_eq!(shop.call("Stock/paid add 0"), 1);
-    shop.troupe("replay Order/1").expect_code(0);
-
-    shop.deploy(&source.replace("'first'", "'second'"))
-        .expect_code(0);
-    shop.await_status("Ticker/1", "completed");
 }
 
 #[test]
@@ -431,11 +388,7 @@ fn a_decision_is_applied_or_refused_after_a_fix_of_its_step() {
     const OFFER: &str = "import { service, step, workflow } from 'troupe';
         export const Offer = workflow(async () => await step('ask', () => service('Bank').ask(), { timeout: 200, OPTIONS }));";
     let offer = |options| OFFER.replace("OPTIONS", options);
-    let shop = Shop::with_retries(
-        &offer("retry: { attempts: 1 }"),
-        &Options::default(),
-        "requests",
-    );
+    let shop = Shop::with(&offer("retry: { attempts: 1 }"));
     for key in ["1", "2"] {
         shop.troupe(&format!("start Offer --key {key}"))
             .expect_code(0);

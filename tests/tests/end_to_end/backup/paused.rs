@@ -6,12 +6,13 @@ use tests::nats_client::NatsClient;
 use super::*;
 
 const SCRIPT: &str = r#"
-export const Order = act(async (self, { outbox }) => {
-  send(outbox, "placed");
-  send(Bus, { subject: "mail.placed" });
-  return call(Bank, { charge: 5 }, { timeout: "100ms", retry: { attempts: 1 } });
+import { actor, call, emit, send, step, workflow } from "troupe";
+export const Order = workflow(async () => {
+  emit("placed");
+  send("Bus", { subject: "mail.placed" });
+  return step("charge", () => call("Bank", { charge: 5 }, { timeout: "100ms" }), { retry: false });
 });
-export const Inbox = act(async () => { await receive(); }, { subscribe: "jetstream:INBOX" });
+export const Inbox = actor(class { note() {} }, { subscribe: "jetstream:INBOX", key: () => "all" });
 "#;
 
 const BANK_SUBJECT: &str = "troupe.test.default.service.Bank";
@@ -35,7 +36,9 @@ fn outside_world(port: u16) -> NatsClient {
     client
         .request("$JS.API.STREAM.CREATE.INBOX", &stream, TIMEOUT)
         .unwrap();
-    client.request("inbox", "{}", TIMEOUT).unwrap();
+    client
+        .request("inbox", r#"{"type":"note"}"#, TIMEOUT)
+        .unwrap();
     for subject in [
         BANK_SUBJECT,
         "mail.>",

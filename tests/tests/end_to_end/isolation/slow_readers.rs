@@ -91,10 +91,9 @@ fn readers_that_do_not_read_cost_little_and_miss_nothing() {
 fn a_reader_that_falls_behind_retention_gets_an_error_instead_of_a_gap() {
     // The large messages fill the socket's buffers, and the small ones then push the next of them out of retention.
     const FLOOD: &str = r#"
-export const Emitter = act(class {
-  #outbox;
-  constructor(self, { outbox }) { this.#outbox = outbox; }
-  emit(count, bytes) { for (let n = 0; n < count; n++) send(this.#outbox, "x".repeat(bytes)); }
+import { actor, emit } from "troupe";
+export const Emitter = actor(class {
+  emit(count, bytes) { for (let n = 0; n < count; n++) emit("x".repeat(bytes)); }
 });
 "#;
     let cluster = Cluster::single(&Options::default());

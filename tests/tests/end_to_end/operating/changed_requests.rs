@@ -1,4 +1,4 @@
-//! Tests `"changedRequests": "confirm"` with each command that migrates a run.
+//! Tests that each command that migrates a run asks before it accepts a changed request.
 
 use std::process::Command;
 
@@ -39,7 +39,7 @@ impl Shop {
             directory: tempfile::tempdir().unwrap(),
             cluster: Cluster::single(&Options::default()),
         };
-        let manifest = json!({ "name": "shop", "edition": 3, "retries": "requests", "changedRequests": "confirm", "entries": ["shop.js"] });
+        let manifest = json!({ "name": "shop", "entries": ["shop.js"] });
         shop.write("troupe.project.json", &manifest.to_string());
         shop
     }

@@ -98,7 +98,7 @@ fn the_kept_demo_has_failing_orders_and_stops_cleanly() {
         let is_stuck = error.contains("card network unavailable");
         (statuses == ["completed", "failed", "suspended", "waiting"] && is_stuck).then_some(())
     });
-    assert_eq!(order("1")["edition"], 3);
+    assert_eq!(order("1")["model"], "workflow");
     let output = std::fs::read_to_string(&log).unwrap();
     for line in [
         "the sender of 12 unanswered requests",

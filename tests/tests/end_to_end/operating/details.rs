@@ -7,13 +7,14 @@ use super::*;
 const FAMILY: (&str, &str) = (
     "family.js",
     r#"
-const Child = act(async () => { await receive(); });
-export const Echo = act(class { echo(value) { return value; } });
-export const Parent = act(async () => saga(async undo => {
-  undo(() => console.log("undone"));
-  spawn(Child);
-  await remote(Echo, "e").echo(1);
-  await receive(m => m.type === "go", { timeout: "1h" });
+import { actor, remote, saga, sleep, spawn, step, until, workflow } from "troupe";
+const Child = workflow(async () => { await sleep("1h"); });
+export const Echo = actor(class { echo(value) { return value; } });
+export const Parent = workflow(async () => saga(async () => {
+  await step("echo", () => remote(Echo, "e").echo(1), { undo: () => console.log("undone") });
+  const child = spawn(Child);
+  await until(() => false, { timeout: "1h" });
+  return child;
 }));
 "#,
 );
@@ -44,14 +45,14 @@ fn an_instance_shows_its_waits_relatives_mailbox_and_calls() {
     let (node, path) = (cluster.any().http(), "/v1/workers/Parent/instances/p");
     node.post("/v1/workers/Parent/instances", &json!({ "key": "p" }))
         .expect(202);
-    let parent = until("the wait for a message", TIMEOUT, || {
+    let parent = until("the wait for a condition", TIMEOUT, || {
         let parent = node.get(&format!("{path}?details=true")).body;
-        (parent["waits"][0]["waits_for"] == "a message" && parent["children"].is_array())
+        (parent["waits"][0]["waits_for"] == "a condition" && parent["children"].is_array())
             .then_some(parent)
     });
     assert_eq!(
         (&parent["waits"][0]["at"]["line"], &parent["undos"]),
-        (&json!(8), &json!(["family.js:5"]))
+        (&json!(8), &json!(["family.js:6"]))
     );
     let key = parent["children"][0]
         .as_str()

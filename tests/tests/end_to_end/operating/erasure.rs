@@ -60,20 +60,27 @@ fn an_erased_instance_is_in_no_later_backup() {
 
 #[test]
 fn an_erased_instance_is_in_no_report_of_a_job() {
-    let script = |more: &str| {
+    let script = |options: &str| {
         format!(
-            "export const Customer = act(class {{ note = ''; {more} keep(note) {{ this.note = note; }} }});"
+            "import {{ sleep, workflow }} from 'troupe';
+            export const Customer = workflow(class {{
+              note = '';
+              async run(note) {{ this.note = note; await sleep('1d'); }}
+            }}, {{ {options} }});"
         )
     };
     let cluster = Cluster::single(&Options::default());
     let (http, url) = (cluster.nodes[0].http(), cluster.nodes[0].url());
     let run = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat());
+    let start = |key: &str, note: &str| run(&["start", "Customer", "--key", key, "--input", note]);
     let reports = || http.get("/v1/migrations").expect(200).text;
     cluster.deploy(&[("customer.js", script("").as_str())]);
-    run(&["call", "Customer/7", "keep", "confidential"]).expect_code(0);
-    cluster.deploy(&[("customer.js", script("tier = 1;").as_str())]);
+    start("7", r#""confidential""#).expect_code(0);
+    // The report of a migration shows the fields before and after their conversion.
+    let converted = "version: 2, migrate: old => ({ note: `${old.note}.` })";
+    cluster.deploy(&[("customer.js", script(converted).as_str())]);
     run(&["migrate", "Customer", "--dry-run"]).expect_code(0);
-    run(&["call", "Customer/8", "keep", "other"]).expect_code(0);
+    start("8", r#""other""#).expect_code(0);
     run(&["erase", "Customer/8", "--force"]).expect_code(0);
     assert!(reports().contains("confidential"));
     run(&["erase", "Customer/7", "--force"]).expect_code(0);

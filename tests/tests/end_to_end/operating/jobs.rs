@@ -6,9 +6,13 @@ use tests::cluster::HttpClient;
 use super::*;
 
 const WAITER: &str = r#"
-export const Waiter = act(async () => {
-  await receive();
-  return "first";
+import { until, workflow } from "troupe";
+export const Waiter = workflow(class {
+  async run() {
+    await until(() => this.isDone);
+    return "first";
+  }
+  finish() { this.isDone = true; }
 });
 "#;
 
@@ -56,7 +60,10 @@ fn instances_migrate_to_any_listed_version() {
     };
     let result_of = |key: &str| {
         let path = format!("/v1/workers/Waiter/instances/{key}/messages?wait=outcome");
-        node.post(&path, &json!({})).expect(200).body["outcome"]["result"].clone()
+        node.post(&path, &json!({ "type": "finish" }))
+            .expect(200)
+            .body["outcome"]["result"]
+            .clone()
     };
     assert_eq!(running(), json!([[true, 0], [false, 5]]));
     let first = versions()[1]["program"].as_str().unwrap().to_owned();
@@ -68,7 +75,7 @@ fn instances_migrate_to_any_listed_version() {
 
     cli(&["migrate", "Waiter", "--dry-run"])
         .expect_code(0)
-        .prints(&["continue at waiter.js:3"]);
+        .prints(&["continue at waiter.js:5"]);
     assert_eq!(running(), json!([[true, 0], [false, 5]]));
     cli(&["migrate", "Waiter"])
         .expect_code(0)
@@ -225,11 +232,11 @@ fn a_cancelled_batch_counts_exactly_the_instances_that_it_changed() {
     });
 }
 
-const PAY: &str = r#""use edition 2";
-export const Bank = act(class { total = 0; charge(cents) { this.total += cents; return {}; } });
-export const Pay = act(async (self, { config }) => {
-  const paid = await step("pay", () => call(worker("Bank", "1"), { type: "charge", args: [5] }));
-  if (config.gift) return paid.card.text;
+const PAY: &str = r#"import { actor, remote, step, workflow } from "troupe";
+export const Bank = actor(class { total = 0; charge(cents) { this.total += cents; return {}; } });
+export const Pay = workflow(async ({ gift }) => {
+  const paid = await step("pay", () => remote(Bank, "1").charge(5));
+  if (gift) return paid.card.text;
   return paid.receipt.id;
 });
 "#;
@@ -243,7 +250,7 @@ fn the_runs_that_are_suspended_at_one_line_resume_without_a_second_charge() {
         |key: &str| node.get(&format!("/v1/workers/Pay/instances/{key}")).body["status"].clone();
     cluster.deploy(&[("pay.js", PAY)]);
     for key in ["a", "b", "gift"] {
-        let start = json!({ "key": key, "config": { "gift": key == "gift" } });
+        let start = json!({ "key": key, "input": { "gift": key == "gift" } });
         node.post("/v1/workers/Pay/instances?wait=turn", &start)
             .expect(200);
         until("the suspension", TIMEOUT, || {

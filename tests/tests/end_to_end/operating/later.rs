@@ -4,25 +4,31 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, CommandOutput, Options, troupe};
 use tests::wait::{TIMEOUT, until};
 
-const SCRIPT: (&str, &str) = (
-    "shop.js",
-    r#""use edition 2";
-export const Account = act(class {
+const ACCOUNT: (&str, &str) = (
+    "account.js",
+    r#"import { actor } from "troupe";
+export const Account = actor(class {
   entries = [];
   add(entry) { this.entries.push(entry); return [...this.entries]; }
 });
-export const Cart = act(async (self, { config }) => {
-  const items = [];
-  for (let item; (item = await receive()) !== "close";) items.push(item);
-  return { config, items };
-});
+"#,
+);
+
+/// A command tree, since a start attaches to its run whatever the `config`.
+const CART: (&str, &str) = (
+    "cart.js",
+    r#"
+export const Cart = act((self, { config, complete }) => withState(() => [], items => whileLoop(() =>
+  when(m => m === "close",
+    () => complete({ config, items }),
+    item => modifyState(items, computeState([item], item => items => [...items, item]))))));
 "#,
 );
 const ANN: &str = "/v1/workers/Account/instances/ann/messages";
 
 fn shop() -> Cluster {
     let cluster = Cluster::single(&Options::default());
-    cluster.deploy(&[SCRIPT]);
+    cluster.deploy(&[ACCOUNT, CART]);
     cluster
 }
 

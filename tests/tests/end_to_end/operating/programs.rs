@@ -18,10 +18,11 @@ fn run(cluster: &Cluster, line: &str) -> Value {
 /// Deploys a version of a worker whose children run in all shards, and returns its hash.
 fn deploy(cluster: &Cluster, version: usize, padding: &str) -> String {
     let source = format!(
-        "const Part = act(async () => {version});
-         export const Job = act(async () => {{
-           await receive();
-           return Promise.all([1, 2, 3, 4, 5, 6].map(() => spawn(Part, null, {{ result: true }})));
+        "import {{ spawn, until, workflow }} from 'troupe';
+         const Part = workflow(async () => {version});
+         export const Job = workflow(class {{
+           async run() {{ await until(() => this.results); }}
+           async parts() {{ return this.results = await Promise.all([1, 2, 3, 4, 5, 6].map(() => spawn(Part))); }}
          }}); // {padding}"
     );
     let deployed = cluster.deploy(&[("job.js", &source)]);
@@ -40,7 +41,7 @@ fn versions_share_their_storage_and_survive_a_split_and_a_restore() {
         run(&cluster, &format!("start Job --key {version}"));
     }
     run(&cluster, "cluster split 0 --yes");
-    assert_eq!(run(&cluster, "call Job/0 1"), json!(vec![0; 6]));
+    assert_eq!(run(&cluster, "call Job/0 parts"), json!(vec![0; 6]));
     let directory = tempfile::tempdir().unwrap();
     let backup = directory.path().join("all.backup");
     run(&cluster, &format!("backup --to {}", backup.display()));
@@ -62,7 +63,7 @@ fn versions_share_their_storage_and_survive_a_split_and_a_restore() {
     cluster.nodes[0].restart();
     for version in 1..4 {
         assert_eq!(
-            run(&cluster, &format!("call Job/{version} 1")),
+            run(&cluster, &format!("call Job/{version} parts")),
             json!(vec![version; 6])
         );
     }
@@ -80,7 +81,7 @@ fn an_old_program_is_removed_unless_a_run_or_its_history_needs_it() {
     let recent: Vec<String> = (3..53)
         .map(|version| deploy(&cluster, version, ""))
         .collect();
-    run(&cluster, "start Job --key ended");
+    run(&cluster, "restart Job/ended");
     let exists = |cluster: &Cluster, hash: &str| {
         cluster
             .any()
@@ -99,7 +100,7 @@ fn an_old_program_is_removed_unless_a_run_or_its_history_needs_it() {
             .iter()
             .all(|hash| exists(&cluster, hash))
     );
-    assert_eq!(run(&cluster, "call Job/running 1"), json!(vec![0; 6]));
+    assert_eq!(run(&cluster, "call Job/running parts"), json!(vec![0; 6]));
     run(&cluster, "verify Job --complete");
     assert_eq!(
         run(&cluster, "versions Job")["versions"]
@@ -111,5 +112,5 @@ fn an_old_program_is_removed_unless_a_run_or_its_history_needs_it() {
 
     assert_eq!(deploy(&cluster, 2, ""), unused);
     run(&cluster, "start Job --key again");
-    assert_eq!(run(&cluster, "call Job/again 1"), json!(vec![2; 6]));
+    assert_eq!(run(&cluster, "call Job/again parts"), json!(vec![2; 6]));
 }

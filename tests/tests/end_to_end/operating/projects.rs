@@ -1,4 +1,4 @@
-//! Tests the project manifest: its edition and variables in every command, and deploys that rename or remove workers.
+//! Tests the project manifest: its variables in every command, and deploys that rename or remove workers.
 
 mod releases;
 
@@ -8,11 +8,12 @@ use serde_json::json;
 use tests::cluster::{Cluster, CommandOutput, Options, troupe_binary};
 
 const MANIFEST: &str = r#"{
-    "name": "shop", "edition": 2, "entries": ["workers/*.js"], "variables": { "TAX": "0", "UNIT": "EUR" },
+    "name": "shop", "entries": ["workers/*.js"], "variables": { "TAX": "0", "UNIT": "EUR" },
     "environments": { "live": { "variables": { "TAX": "19" } } }
 }"#;
-const TILL: &str = "export const TAX = process.env.TAX;
-    export const Till = act(class {
+const TILL: &str = "import { actor } from 'troupe';
+    export const TAX = process.env.TAX;
+    export const Till = actor(class {
       cents = 0;
       add(cents) { return `${this.cents += cents} ${process.env.UNIT} ${TAX}`; }
     }, { labels: till => ({ cents: till.cents }) });";
@@ -42,7 +43,7 @@ impl Shop {
     fn write_job(&self, file: &str, name: &str) {
         self.write(
             file,
-            &format!("export const {name} = act(async () => 1, {{ schedule: '@yearly' }});"),
+            &format!("import {{ workflow }} from 'troupe'; export const {name} = workflow(async () => 1, {{ schedule: '@yearly' }});"),
         );
     }
 
@@ -83,7 +84,7 @@ fn the_manifest_applies_however_a_script_is_compiled() {
     let program =
         |directory, line| shop.run(directory, line).expect_code(0).json()["programs"][0].clone();
     let whole = program("shop", "deploy -o json");
-    assert_eq!(whole["workers"][0]["edition"], 2);
+    assert_eq!(whole["workers"][0]["model"], "actor");
     assert_eq!(
         program("shop/workers", "deploy till.js -o json")["hash"],
         whole["hash"]
@@ -108,19 +109,11 @@ fn the_manifest_applies_however_a_script_is_compiled() {
     );
 
     shop.expect("", "call Till/a add 5", 0, "5 EUR 0");
-    shop.expect("shop", "deploy --environment live --migrate", 0, "EDITION");
+    shop.expect("shop", "deploy --environment live", 0, "Till");
     shop.expect("", "call Till/a add 5", 0, "10 EUR 19");
     shop.expect("shop", "deploy", 1, "--environment live");
     shop.expect("", "cancel Till/a --within 1s", 0, "keeps its fields");
     shop.expect("", "call Till/a add 0", 0, "10 EUR 19");
-
-    let plain = "export const Till = act(class { add() {} });";
-    shop.write("till.js", plain);
-    shop.expect("", "deploy till.js", 1, "names no edition");
-    shop.write("till.js", &format!("'use edition 1'; {plain}"));
-    shop.expect("", "deploy till.js", 0, "Till");
-    shop.expect("", "call Till/b add", 0, "null");
-    shop.expect("", "cancel Till/b", 0, "discards the fields");
 }
 
 #[test]

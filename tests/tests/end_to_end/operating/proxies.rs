@@ -6,18 +6,18 @@ use std::net::TcpStream;
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 
-const SCRIPT: (&str, &str) = (
-    "rows.js",
-    r#""use edition 2";
-export const Rows = act(async (self, { config, outbox }) => {
-  for (let row = 0; row < config; row++) {
-    send(outbox, row);
-    if (row % 500 === 0) await sleep(0);
-  }
-});
-export const Idle = act(async () => { await receive(message => message === "never"); });
-"#,
-);
+const IDLE: &str = r#"
+import { sleep, workflow } from "troupe";
+export const Idle = workflow(async () => { await sleep("1h"); });
+"#;
+
+/// A command tree, whose key can be started again with another number of rows. It emits 500 of them in each turn.
+const ROWS: &str = r#"
+const range = length => Array.from({ length }, (_, index) => index);
+const pages = rows => range(Math.ceil(rows / 500)).map(page => range(Math.min(500, rows - 500 * page)));
+export const Rows = act((self, { config, outbox }) => forEach(readState(config, pages), page =>
+  sequence([forEach(page, row => send(outbox, row)), delay(1)])));
+"#;
 
 /// Returns the whole response to a request without a body, in lower case.
 fn exchange(cluster: &Cluster, request: &str, headers: &str) -> String {
@@ -37,7 +37,7 @@ fn exchange(cluster: &Cluster, request: &str, headers: &str) -> String {
 #[test]
 fn a_response_repeats_the_request_id_and_a_client_can_shorten_its_wait() {
     let cluster = Cluster::single(&Options::default());
-    cluster.deploy(&[SCRIPT]);
+    cluster.deploy(&[("idle.js", IDLE)]);
     let unknown = exchange(&cluster, "GET /v1/nothing", "Troupe-Request-Id: 17");
     assert!(unknown.contains("troupe-request-id: 17\r\n"), "{unknown}");
     let start = "POST /v1/workers/Idle/instances?wait=outcome";
@@ -52,7 +52,7 @@ fn a_response_repeats_the_request_id_and_a_client_can_shorten_its_wait() {
 #[test]
 fn a_stream_reports_that_the_start_of_its_run_is_pruned() {
     let cluster = Cluster::single(&Options::default());
-    cluster.deploy(&[SCRIPT]);
+    cluster.deploy(&[("rows.js", ROWS)]);
     let (node, outbox) = (cluster.any().http(), "/v1/workers/Rows/instances/a/outbox");
     let run = |rows: u32| {
         let body = json!({ "key": "a", "config": rows });

@@ -25,12 +25,12 @@ struct Shop {
 
 impl Shop {
     /// Deploys `Account`, and pays once. The shard of the key `default` depends on the worker's name.
-    fn new(renames: &str) -> Shop {
+    fn new() -> Shop {
         let shop = Shop {
             directory: tempfile::tempdir().unwrap(),
             cluster: Cluster::single(&Options::default()),
         };
-        let manifest = json!({ "name": "shop", "edition": 3, "retries": "requests", "renames": renames, "entries": ["shop.js"] });
+        let manifest = json!({ "name": "shop", "entries": ["shop.js"] });
         shop.write("troupe.project.json", &manifest.to_string());
         shop.define("Account", "");
         shop.expect("deploy", 0, "Account");
@@ -64,7 +64,7 @@ impl Shop {
 
 #[test]
 fn all_names_reach_the_same_instances_before_and_after_a_rollback() {
-    let shop = Shop::new("explicit");
+    let shop = Shop::new();
     shop.define("Wallet", "");
     shop.expect("deploy --prune", 1, r#"`formerNames: ["Account"]`"#);
     shop.define("Wallet", "formerNames: ['Account']");
@@ -95,10 +95,12 @@ fn all_names_reach_the_same_instances_before_and_after_a_rollback() {
 
 #[test]
 fn a_rename_hides_no_instances_and_a_removal_reports_them() {
-    let shop = Shop::new("warn");
+    let shop = Shop::new();
     shop.expect("send Account/default pay 2 --delay 1d", 0, "");
     shop.define("Wallet", "");
-    shop.expect("deploy", 0, "Wallet is new and starts empty");
+    shop.expect("deploy", 1, "`formerNames: []`");
+    shop.define("Wallet", "formerNames: []");
+    shop.expect("deploy", 0, "Wallet");
     shop.expect("call Wallet/default pay 1", 0, "paid 200");
     shop.expect(
         "undeploy Account",

@@ -3,15 +3,16 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
 
+/// A command tree, since a start attaches to its run whatever the `config`, and its key can be started again.
 const ORDER: (&str, &str) = (
     "order.js",
     r#"
-export const Order = act(async (self, { config, outbox }) => {
-  send(outbox, `charged ${config}`);
-  const { fails } = await receive();
-  if (fails) throw Object.assign(new Error("sold out"), { item: config });
-  return { receipt: config, at: Date.now(), token: Math.random() };
-});
+export const Order = act((self, { config, outbox, complete, fail }) => sequence([
+  send(outbox, readState(config, config => `charged ${config}`)),
+  waitFor(() => true, m => whenState(readState(m, m => m.fails),
+    fail({ message: "sold out", item: config }),
+    complete(readState(config, receipt => ({ receipt, at: now(), token: uuid() }))))),
+]));
 "#,
 );
 const PATH: &str = "/v1/workers/Order/instances";

@@ -11,8 +11,8 @@ const CLOCK: &str = r#"import { actor } from "troupe";
       hours = [];
       read() { this.hours.push(hour()); return this.hours; }
     });"#;
-const NEW_YEAR: &str =
-    r#"export const NewYear = act(async () => {}, { schedule: "TZ=Europe/Berlin 0 12 2 1 *" });"#;
+const NEW_YEAR: &str = r#"import { workflow } from "troupe";
+    export const NewYear = workflow(async () => {}, { schedule: "TZ=Europe/Berlin 0 12 2 1 *" });"#;
 
 /// Writes a release in which Berlin has the rules of `like`.
 fn write_release(directory: &Path, version: &str, like: &str) {

@@ -179,15 +179,14 @@ export const Order = act(() => withState(() => 0, seen => sequence([
 #[test]
 fn a_fork_reaches_a_child_that_was_killed_or_became_idle_before_the_fork_point() {
     let cluster = Cluster::single(&Options::default());
-    let script = "'use edition 2';
-export const Quiet = act(async () => { await receive(); }, { idle: 200 });
-export const Parent = act(async (self, { config }) => {
-  const child = spawn(Quiet);
-  if (config.kills) kill(child);
-  await receive();
-  await receive();
-  return call(child, {}, { timeout: '50s' }).catch(error => error.code);
-});";
+    let script = "
+export const Quiet = act(() => waitFor(() => true), { idle: 200 });
+export const Parent = act((self, { config, complete }) => spawn(Quiet, null, child => sequence([
+  whenState(readState(config, config => config.kills), kill(child)),
+  waitFor(() => true),
+  waitFor(() => true),
+  call(child, {}, complete, { timeout: '50s', otherwise: error => complete(readState(error, error => error.code)) }),
+])));";
     cluster.deploy(&[("ended.js", script)]);
     let node = cluster.any().http();
     for (key, kills, children) in [("killer", true, 1), ("idler", false, 2)] {
@@ -213,35 +212,41 @@ export const Parent = act(async (self, { config }) => {
     }
 }
 
-const SHARD_STATE: &str = "'use edition 2';
-export const Tab = act(class { n = 0; add() { return ++this.n; } }, { idle: '10s' });
-export const Guest = act(async () => {
-  await remote(Tab, '1').add();
-  await sleep('8s');
-  await sleep(await receive());
-  return remote(Tab, '1').add();
-});
-export const Cart = act(async () => { const { n } = await receive(); await sleep('1s'); return n; }, { key: () => '1' });
-export const Retry = act(async () => { await sleep('1s'); throw new Error('no'); }, { restart: { attempts: 3 } });
-export const Courier = act(async () => { await sleep('20s'); });
-export const Order = act(async () => { await spawn(Courier, null, { result: true }); });
-export const Slow = act(async (self, { outbox }) => saga(async undo => {
-  undo(async () => { await sleep('4s'); send(outbox, 'undone'); });
-  await sleep('1h');
-}));
-export const Boss = act(async () => {
-  const { within, pause } = await receive();
-  if (!within) return 'no child';
-  const child = spawn(Slow);
-  const first = await Promise.race([sleep(pause).then(() => 'pause'), sleep(500).then(() => 'limit')]);
-  cancel(child, { within });
-  return [first, await receive(() => true, { timeout: '9s' }).catch(() => 'not undone')];
-});
-export const Owner = act(async () => {
-  const child = spawn(Slow);
-  cancel(child, { within: await receive() });
-  return receive(() => true, { timeout: '9s' }).catch(() => 'not undone');
-});";
+/// Only command trees have `idle`, `restart`, and a `key` for runs that end.
+const SHARD_STATE: &str = "
+export const Tab = act(() => withState(() => ({ n: 0 }), tab => whileLoop(() => waitFor(() => true, add => sequence([
+  modifyState(tab, tab => ({ n: tab.n + 1 })),
+  reply(add, readState(tab, tab => tab.n)),
+])))), { daemon: true, key: () => '1', idle: '10s' });
+export const Guest = act((self, { complete }) => sequence([
+  call(worker('Tab', '1'), {}),
+  delay('8s'),
+  waitFor(() => true, time => delay(time)),
+  call(worker('Tab', '1'), {}, complete),
+]));
+export const Cart = act((self, { complete }) => waitFor(() => true, m =>
+  sequence([delay('1s'), complete(readState(m, m => m.n))])), { key: () => '1' });
+export const Retry = act((self, { fail }) => sequence([delay('1s'), fail('no')]), { restart: { attempts: 3 } });
+export const Courier = act(() => delay('20s'));
+export const Order = act(() => spawn(Courier, null, { result: noop() }));
+export const Slow = act((self, { outbox }) => saga(() => sequence([
+  compensate(noop(), sequence([delay('4s'), send(outbox, 'undone')])),
+  delay('1h'),
+])));
+const awaitUndo = then => waitFor(() => true, then, { timeout: '9s', otherwise: then('not undone') });
+export const Boss = act((self, { complete }) => waitFor(() => true, m => whenState(readState(m, m => m.within),
+  spawn(Slow, null, child => withState(() => null, first => sequence([
+    race([
+      sequence([delay(readState(m, m => m.pause)), modifyState(first, () => 'pause')]),
+      sequence([delay(500), modifyState(first, () => 'limit')]),
+    ]),
+    cancel(child, { within: readState(m, m => m.within) }),
+    awaitUndo(report => complete([first, report])),
+  ]))),
+  complete('no child'),
+)));
+export const Owner = act((self, { complete }) => spawn(Slow, null, child =>
+  waitFor(() => true, within => sequence([cancel(child, { within }), awaitUndo(complete)]))));";
 
 /// Starts a node on a manual clock, and lets the workers of [`SHARD_STATE`] run to their end.
 fn past_runs(directory: &Path) -> (Process, HttpClient) {
@@ -343,13 +348,12 @@ fn a_changed_fork_has_the_deadlines_that_a_node_would_have() {
 #[test]
 fn a_changed_fork_checks_an_http_status_and_lists_a_new_child() {
     let cluster = Cluster::single(&Options::default());
-    let script = "'use edition 2';
-export const Refund = act(async (self, { config }) => config);
-export const Order = act(async () => {
-  const url = await receive();
-  const options = { retry: { attempts: 3, backoff: '10s' } }, start = Date.now();
-  return call(Http, { url, ok: true }, options).catch(error => spawn(Refund, [error.status, Date.now() - start], { result: true }));
-});";
+    let script = "
+export const Refund = act((self, { config, complete }) => complete(config));
+export const Order = act(() => waitFor(() => true, url => withState(() => now(), start => call(Http, { url, ok: true }, noop(), {
+  retry: { attempts: 3, backoff: '10s' },
+  otherwise: error => spawn(Refund, computeState([error, start], (error, start) => [error.status, now() - start]), { result: noop() }),
+}))));";
     cluster.deploy(&[("order.js", script)]);
     let start = json!({ "key": "1" });
     cluster
@@ -373,11 +377,10 @@ export const Order = act(async () => {
 #[test]
 fn a_fork_warns_if_a_change_alters_the_attempts_of_a_recorded_call() {
     let cluster = Cluster::single(&Options::default());
-    let script = "'use edition 2';
-export const Order = act(async () => {
-  const { attempts } = await receive();
-  await call(Http, { url: 'not a URL' }, { retry: { attempts } }).catch(() => {});
-});";
+    let script = "
+const fetchWith = attempts => call(Http, { url: 'not a URL' }, noop(), { retry: { attempts }, otherwise: noop() });
+export const Order = act(() => waitFor(() => true, m =>
+  whenState(readState(m, m => m.attempts === 2), fetchWith(2), fetchWith(5))));";
     cluster.deploy(&[("order.js", script)]);
     let node = cluster.any().http();
     let path = "/v1/workers/Order/instances/1/messages?wait=outcome";

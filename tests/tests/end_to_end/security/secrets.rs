@@ -87,10 +87,10 @@ pub(super) fn start_with_secret(directory: &Path, namespace: &str) -> (Cluster, 
 
 #[test]
 fn a_worker_signs_and_verifies_with_a_secret_that_only_the_node_has() {
-    const SIGN: &str = r#""use edition 2";
-        export const Sign = act(async () => {
+    const SIGN: &str = r#"import { workflow } from "troupe";
+        export const Sign = workflow(async () => {
           const bytes = text => new TextEncoder().encode(text), hmac = { name: "HMAC", hash: "SHA-256" };
-          const key = await crypto.subtle.importKey("raw", bytes("troupe_secret_0_4_bank"), hmac, false, ["sign", "verify"]);
+          const key = await crypto.subtle.importKey("raw", bytes(process.env.BANK), hmac, false, ["sign", "verify"]);
           const signature = new Uint8Array(await crypto.subtle.sign("HMAC", key, bytes("abc")));
           const verify = text => crypto.subtle.verify("HMAC", key, signature, bytes(text));
           return [[...signature].map(byte => byte.toString(16).padStart(2, "0")).join(""), await verify("abc"), await verify("abd")];
@@ -101,7 +101,11 @@ fn a_worker_signs_and_verifies_with_a_secret_that_only_the_node_has() {
     let node = cluster.any().http();
     let bearer = format!("Bearer {}", token.trim());
     let headers = [("Authorization", bearer.as_str())];
-    let files = json!({ "files": [{ "name": "sign.js", "source": SIGN }] });
+    let manifest = json!({ "variables": { "BANK": { "secret": "bank" } } }).to_string();
+    let files = json!({
+        "files": [{ "name": "sign.js", "source": SIGN }],
+        "modules": [{ "name": "troupe.project.json", "source": manifest }],
+    });
     node.post_with("/v1/programs", &headers, &files.to_string())
         .expect(200);
     let run = node.post_with("/v1/workers/Sign/instances?wait=outcome", &headers, "{}");

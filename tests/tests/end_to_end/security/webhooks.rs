@@ -118,7 +118,7 @@ fn a_project_can_use_only_the_secrets_of_its_namespace() {
     let cluster = Cluster::single(&options);
     let node = cluster.any().http();
     let deploy = |namespace: &str, project: &str, worker: &str| {
-        let manifest = json!({ "name": project, "edition": 2, "webhooks": {
+        let manifest = json!({ "name": project, "webhooks": {
             "pay": { "worker": worker, "scheme": "stripe", "secret": "stripe" },
             "sms": { "worker": worker, "scheme": "token" },
         } });

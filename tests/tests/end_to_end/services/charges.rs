@@ -155,51 +155,52 @@ fn assert_charged_once(cluster: &Cluster, books: &Mutex<Books>, orders: usize) -
     results
 }
 
-/// Validates an order with zod, and charges it in a hand-written retry loop.
-const ASYNC_ORDER: &str = r#"
+/// Validates an order with zod, and charges it in a step whose request Troupe resends.
+const WORKFLOW_ORDER: &str = r#"
+import { saga, step, until, workflow } from "troupe";
 import { z } from "zod";
 
 const OrderSchema = z.object({ order: z.number().int().positive(), url: z.string() });
 
 async function charge({ order, url }) {
-  for (;;) {
-    try {
-      const body = JSON.stringify({ order, cents: 100 });
-      const response = await fetch(url, { method: "POST", body, timeout: 3000 });
-      if (response.ok) return (await response.json()).charge;
-    } catch (error) {
-      console.log(error.code);
-    }
-    await sleep(1000);
-  }
+  const response = await fetch(url, { method: "POST", body: JSON.stringify({ order, cents: 100 }), timeout: 3000 });
+  return (await response.json()).charge;
 }
 
-export const Order = act(async () => saga(async undo => {
-  const order = OrderSchema.parse(await receive());
-  undo(() => console.log("refund"));
-  const id = await charge(order);
-  await receive(m => m.shipped);
-  return { id, version: 1 };
-}), { key: m => m.order });
+export const Order = workflow(class {
+  isShipped = false;
+
+  async run(input) {
+    const order = OrderSchema.parse(input);
+    return saga(async () => {
+      const retry = { backoff: 1000, most: 1000 };
+      const id = await step("charge", () => charge(order), { retry, undo: () => console.log("refund") });
+      await until(() => this.isShipped);
+      return { id, version: 1 };
+    });
+  }
+
+  ship() { this.isShipped = true; }
+});
 "#;
 
-/// Sends each order a message with its number and the properties of `more`.
-fn send_to_each(cluster: &Cluster, orders: std::ops::Range<usize>, more: &Value) {
+/// Posts one request for each order. `request` returns the path and the body for the number of an order.
+fn post_for_each(
+    cluster: &Cluster,
+    orders: std::ops::Range<usize>,
+    request: &(dyn Fn(usize) -> (String, Value) + Sync),
+) {
     let node = cluster.any().http();
     std::thread::scope(|scope| {
         for client in 0..CLIENTS {
-            let (node, orders, mut message) = (&node, orders.clone(), more.clone());
+            let (node, orders) = (&node, orders.clone());
             scope.spawn(move || {
                 for order in orders.skip(client).step_by(CLIENTS) {
-                    message["order"] = json!(order + 1);
-                    let path = format!("/v1/workers/Order/instances/{}/messages", order + 1);
-                    let key = format!("{order}-{}", message["shipped"]);
-                    until("an accepted message", TIMEOUT, || {
-                        let response = node.try_post(
-                            &path,
-                            &[("Idempotency-Key", &key)],
-                            &message.to_string(),
-                        );
+                    let (path, body) = request(order + 1);
+                    let key = format!("{order}:{path}");
+                    until("an accepted request", TIMEOUT, || {
+                        let response =
+                            node.try_post(&path, &[("Idempotency-Key", &key)], &body.to_string());
                         response.ok().filter(|response| response.status < 300)
                     });
                 }
@@ -208,8 +209,13 @@ fn send_to_each(cluster: &Cluster, orders: std::ops::Range<usize>, more: &Value)
     });
 }
 
+fn ship(order: usize) -> (String, Value) {
+    let path = format!("/v1/workers/Order/instances/{order}/messages");
+    (path, json!({ "type": "ship", "args": [] }))
+}
+
 /// Three unoptimized nodes on one machine are slow, so only `./test slow` sends all orders.
-fn async_order_count() -> usize {
+fn workflow_order_count() -> usize {
     match std::env::var_os("TROUPE_TEST_SECONDS") {
         Some(_) => ORDERS,
         None => ORDERS / 10,
@@ -217,7 +223,7 @@ fn async_order_count() -> usize {
 }
 
 #[test]
-fn async_orders_are_charged_once_across_failovers_and_a_migration() {
+fn workflow_orders_are_charged_once_across_failovers_and_a_migration() {
     let (books, server, options) = provider();
     let packages = tests::services::packages();
     let mut cluster = Cluster::start(3, &options);
@@ -236,19 +242,23 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
         let report = run(command.args(arguments)).expect_code(0).stdout;
         assert!(!report.contains("not migrated"), "{report}");
     };
-    deploy(&cluster, ASYNC_ORDER, &[]);
-    let url = json!({ "url": format!("http://{}/charges", server.host()) });
-    let orders = async_order_count();
+    deploy(&cluster, WORKFLOW_ORDER, &[]);
+    let url = format!("http://{}/charges", server.host());
+    let start = |order: usize| {
+        let body = json!({ "key": order.to_string(), "input": { "order": order, "url": url } });
+        ("/v1/workers/Order/instances".to_owned(), body)
+    };
+    let orders = workflow_order_count();
     let quarter = orders / 4;
     for round in 0..4 {
         let (first, end) = (round * quarter, (round + 1) * quarter);
-        send_to_each(&cluster, first..end - CLIENTS, &url);
+        post_for_each(&cluster, first..end - CLIENTS, &start);
         until("the charges of the earlier orders", 4 * TIMEOUT, || {
             (lock(&books).orders.len() == end - CLIENTS).then_some(())
         });
-        // The provider charges these orders without responding, so they are in the loop during the fault.
+        // The provider charges these orders without responding, so they are in doubt during the fault.
         lock(&books).breaks = true;
-        send_to_each(&cluster, end - CLIENTS..end, &url);
+        post_for_each(&cluster, end - CLIENTS..end, &start);
         until("a charge whose response is dropped", TIMEOUT, || {
             lock(&books)
                 .orders
@@ -256,9 +266,9 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
                 .then_some(())
         });
         if round == 2 {
-            let changed = ASYNC_ORDER
+            let changed = WORKFLOW_ORDER
                 .replace("version: 1", "version: 2")
-                .replace("sleep(1000)", "sleep(1500)");
+                .replace("most: 1000", "most: 1500");
             deploy(&cluster, &changed, &["--migrate"]);
         } else {
             let leader = cluster.leader_of("Order", &end.to_string());
@@ -268,7 +278,7 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
         lock(&books).breaks = false;
         cluster.await_equal_replicas(4 * TIMEOUT);
     }
-    send_to_each(&cluster, 0..orders, &json!({ "shipped": true }));
+    post_for_each(&cluster, 0..orders, &ship);
     let results = assert_charged_once(&cluster, &books, orders);
     for (order, result) in (1..).zip(results) {
         assert_eq!(

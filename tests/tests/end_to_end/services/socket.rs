@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::TIMEOUT;
+use tests::wait::{TIMEOUT, until};
 use tungstenite::client::IntoClientRequest;
 use tungstenite::{HandshakeError, Message, WebSocket};
 
 pub(crate) const READER: (&str, &str) = (
     "reader.js",
     r#"
-export const Reader = act(async (self, { config, outbox }) =>
-  call(Model, { config }, { timeout: "1h", progress: report => send(outbox, report) }));
+import { call, emit, workflow } from "troupe";
+export const Reader = workflow(async input => call("Model", { input }, { timeout: "1h", progress: emit }));
 "#,
 );
 
@@ -105,7 +105,7 @@ impl Host {
 fn start(node: &HttpClient, key: &str) {
     node.post(
         "/v1/workers/Reader/instances",
-        &json!({ "key": key, "config": key }),
+        &json!({ "key": key, "input": key }),
     )
     .expect(202);
 }
@@ -155,7 +155,7 @@ fn requests_move_from_busy_draining_and_lost_hosts_to_idle_ones() {
     let mut idle = Host::connect(&url, 1);
     let moved = idle.expect("request");
     assert_eq!(
-        (&moved["body"]["config"], &moved["attempt"]),
+        (&moved["body"]["input"], &moved["attempt"]),
         (&json!("b"), &json!(1))
     );
     assert!(idle.answer(&moved, &json!(2)));
@@ -170,7 +170,7 @@ fn requests_move_from_busy_draining_and_lost_hosts_to_idle_ones() {
         (&held["key"], &json!(2))
     );
     node.delete("/v1/workers/Reader/instances/a").expect(202);
-    assert_eq!(idle.expect("cancel")["id"], held["id"]);
+    assert_eq!(idle.expect("cancel")["id"], retried["id"]);
     assert!(!idle.answer(&retried, &json!(1)));
 }
 
@@ -260,7 +260,10 @@ fn bad_frames_close_the_socket_and_bad_values_fail_the_call() {
             .unwrap()
             .contains("the service's reply")
     );
-    let error = result(&node, "a")["error"].to_string();
+    let error = until("the suspension", TIMEOUT, || {
+        let run = node.get("/v1/workers/Reader/instances/a").body;
+        (run["status"] == "suspended").then(|| run["error"].to_string())
+    });
     assert!(
         error.contains("cannot deliver the service's reply"),
         "{error}"

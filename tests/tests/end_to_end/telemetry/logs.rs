@@ -8,10 +8,10 @@ use tests::services::{HttpServer, RecordedRequest};
 use tests::wait::{TIMEOUT, until};
 
 const IMPORT: &str = r#"
-"use edition 2";
-export const Import = act(async (self, { config }) => {
-  console.log("downloading", config.url);
-  const download = async () => { if (!(await fetch(config.url)).ok) throw new Error(`cannot get ${config.url}`); };
+import { FinalError, step, workflow } from "troupe";
+export const Import = workflow(async ({ url }) => {
+  console.log("downloading", url);
+  const download = async () => { if (!(await fetch(url)).ok) throw new FinalError(`cannot get ${url}`); };
   return step("download", download).catch(() => "failed");
 });
 "#;
@@ -54,9 +54,9 @@ fn a_declined_download_is_reported_everywhere_without_its_signature() {
         let output = troupe(&[arguments, &["--url", &node.url()]].concat());
         output.expect_code(0).stdout
     };
-    let config = json!({ "url": format!("http://{host}/file?Signature=c2lnbmVk") }).to_string();
+    let input = json!({ "url": format!("http://{host}/file?Signature=c2lnbmVk") }).to_string();
     run(&[
-        "start", "Import", "--key", "1", "--config", &config, "--wait", "outcome",
+        "start", "Import", "--key", "1", "--input", &input, "--wait", "outcome",
     ]);
     for command in [&["calls", "list", "Import/1"][..], &["history", "Import/1"]] {
         let shown = run(command);
@@ -110,7 +110,7 @@ fn a_log_reader_that_stalls_neither_blocks_the_node_nor_keeps_it_from_stopping()
     node.await_ready();
     deploy(
         &node,
-        "'use edition 2'; export const Loud = act(class { shout() { console.log('x'.repeat(60000)); } });",
+        "import { actor } from 'troupe'; export const Loud = actor(class { shout() { console.log('x'.repeat(60000)); } });",
     );
     for _ in 0..200 {
         let message = json!({ "type": "shout", "args": [] });

@@ -12,12 +12,13 @@ use crate::services::socket::Host;
 
 /// Each tick passes through another shard and a service before the next timer is set.
 const SCRIPT: &str = r#"
-export const Echo = act(class { echo(value) { return value; } });
-export const Ticker = act(async () => {
+import { actor, call, remote, sleep, workflow } from "troupe";
+export const Echo = actor(class { echo(value) { return value; } });
+export const Ticker = workflow(async () => {
   const [start, hours] = [Date.now(), []];
   for (let tick = 0; tick < 3; tick++) {
     await sleep("1h");
-    await call(Model, {}, { timeout: "1s" });
+    await call("Model", {}, { timeout: "1s" });
     hours.push(await remote(Echo, `${tick}`).echo((Date.now() - start) / 3600000));
   }
   return hours;

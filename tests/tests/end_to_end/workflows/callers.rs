@@ -130,7 +130,7 @@ fn callers_and_schedules_follow_a_rename_and_its_revert() {
 #[test]
 fn the_removal_of_an_actor_reports_its_schedules_and_its_callers() {
     let shop = Shop::with(SOURCE);
-    let manifest = r#"{ "name": "shop", "edition": 3, "entries": ["shop.js"] }"#;
+    let manifest = r#"{ "name": "shop", "entries": ["shop.js"] }"#;
     std::fs::write(shop.1.path().join("troupe.project.json"), manifest).unwrap();
     shop.troupe("deploy").expect_code(0);
     start_order(&shop, 1);

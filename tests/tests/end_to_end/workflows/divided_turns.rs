@@ -16,7 +16,7 @@ export const Mailing = workflow(async () => {
 
 #[test]
 fn steps_of_one_name_begin_together_although_their_turn_is_divided() {
-    let shop = Shop::with_retries(SOURCE, &Options::default(), "requests");
+    let shop = Shop::with(SOURCE);
     shop.troupe("start Mailing --key 1").expect_code(0);
     let view = until("the end of the run", TIMEOUT, || {
         let view = shop.troupe("get Mailing/1 -o json").json();

@@ -70,7 +70,7 @@ fn finished(node: &HttpClient, id: &str) -> Value {
 fn a_decision_reaches_only_the_previewed_suspensions() {
     let (bank, options) = bank();
     let source = PAYOUT.replace("BANK", &bank.host());
-    let shop = Shop::with_retries(&source, &options, "requests");
+    let shop = Shop::with_options(&source, &options);
     for key in ["killed", "moved", "restarted", "same"] {
         suspend(&shop, key);
     }
@@ -135,13 +135,8 @@ fn a_decision_reaches_only_the_previewed_suspensions() {
 
 #[test]
 fn a_group_gets_new_keys_only_with_the_flag() {
-    check_keys("requests");
-    check_keys("functions");
-}
-
-fn check_keys(retries: &str) {
     let (bank, options) = bank();
-    let shop = Shop::with_retries(&PAYOUT.replace("BANK", &bank.host()), &options, retries);
+    let shop = Shop::with_options(&PAYOUT.replace("BANK", &bank.host()), &options);
     suspend(&shop, "rejected");
     suspend(&shop, "unavailable");
     let keys_after = |flags: &str| {

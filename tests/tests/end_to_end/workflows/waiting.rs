@@ -17,7 +17,7 @@ fn a_long_wait_keeps_no_records_of_a_completed_request() {
         ..Options::default()
     };
     let source = SOURCE.replace("HOST", &server.host());
-    let shop = Shop::with_retries(&source, &options, "requests");
+    let shop = Shop::with_options(&source, &options);
     let size_of = |worker: &str| {
         let view = shop.troupe(&format!("get {worker}/1 -o json")).json();
         view["size"]["state_bytes"].as_u64()

@@ -36,10 +36,10 @@ fn a_rollback_restores_the_workers_and_webhooks_of_a_release_once() {
     shop.expect("shop", "deploy", 0, undone);
     shop.write_till(100);
     shop.write_job("shop/workers/jobs.js", "Report");
-    let webhook = r#""webhooks": { "paid": { "worker": "Till", "type": "add", "scheme": "stripe", "secret": "HOOK" } }, "edition""#;
+    let webhook = r#""webhooks": { "paid": { "worker": "Till", "type": "add", "scheme": "stripe", "secret": "HOOK" } }, "entries""#;
     shop.write(
         "shop/troupe.project.json",
-        &MANIFEST.replace(r#""edition""#, webhook),
+        &MANIFEST.replace(r#""entries""#, webhook),
     );
     shop.expect("shop", "deploy --prune", 0, "release 3");
     shop.expect("", "call Till/a add 1", 0, "100 EUR");
@@ -73,10 +73,22 @@ fn a_rollback_restores_the_workers_and_webhooks_of_a_release_once() {
 
 #[test]
 fn a_rollback_leaves_the_earlier_runs_of_an_unchanged_worker() {
+    // Unlike an actor, a workflow does not follow a deploy.
+    let tab = "import { until, workflow } from 'troupe';
+        export const Till = workflow(class {
+          cents = 0;
+          async run() { await until(() => false); }
+          add(cents) { return `${this.cents += cents} EUR`; }
+        });";
     let shop = Shop::new();
+    shop.write("shop/workers/till.js", tab);
     shop.expect("shop", "deploy", 0, "release 1");
+    shop.expect("", "start Till --key a", 0, "");
     shop.expect("", "call Till/a add 1", 0, "1 EUR");
-    shop.write_till(10);
+    shop.write(
+        "shop/workers/till.js",
+        &tab.replace("+= cents", "+= cents * 10"),
+    );
     shop.expect("shop", "deploy", 0, "release 2");
     shop.write_job("shop/workers/jobs.js", "Billing");
     shop.expect("shop", "deploy", 0, "release 3");
@@ -87,7 +99,7 @@ fn a_rollback_leaves_the_earlier_runs_of_an_unchanged_worker() {
 #[test]
 fn a_return_to_earlier_code_fails_while_an_actor_cannot_follow() {
     let shop = Shop::new();
-    let good = "'use edition 3'; import { actor, sleep, workflow } from 'troupe';
+    let good = "import { actor, sleep, workflow } from 'troupe';
         export const Order = workflow(async () => { await sleep('1d'); });
         export const Till = actor(class { sum = 0; add() { return this.sum += 1; } }, {});";
     let bad = good.replace(
@@ -147,7 +159,7 @@ fn a_deploy_that_a_crash_interrupts_completes_by_itself() {
 #[test]
 fn an_actor_that_is_imported_and_called_is_not_pruned() {
     let shop = Shop::new();
-    let imports = "'use edition 3'; import { actor, remote, workflow } from 'troupe';";
+    let imports = "import { actor, remote, workflow } from 'troupe';";
     let stock = format!(
         "{imports} export const Stock = actor(class {{ n = 0; add() {{ return ++this.n; }} }});"
     );
