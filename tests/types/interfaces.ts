@@ -63,6 +63,7 @@ act((_self, { outbox, config }) => sequence([
     expect<Same<typeof shipped, Troupe.MessageHandle<{ shippedAt: string }>>>();
   }),
   call(Order, { type: "ship", tracking: "a" }),
+  call(Order, readState(config, text => ({ type: "note", args: [String(text)] })), noop()),
   // @ts-expect-error: a misspelled handler in a message
   call(Order, { type: "shop", args: [{ tracking: "a" }] }),
   // @ts-expect-error: the arguments in a message have the wrong type

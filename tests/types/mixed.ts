@@ -6,6 +6,7 @@ import {
 } from "troupe";
 
 declare const Rates: Troupe.Address<{ pair: string }, { rate: number }>;
+declare const Ledger: Troupe.Address<{ type: "ADD"; pairs: number }, { total: number }>;
 
 export const Account = actor(class {
   cents = 0;
@@ -24,6 +25,8 @@ export const Monitor = act<{ pair: string }, { pairs: string[] }>((self, { confi
     ...steps,
     waitFor((m: { pair: string }) => m.pair !== "", m =>
       call(Rates, { pair: readState(m, ({ pair }) => pair) }, rate => send(outbox, readState(rate, r => r.rate.toFixed())))),
+    call(Ledger, readState(config, c => ({ type: "ADD", pairs: c.pairs.length })), sum => send(outbox, readState(sum, it => it.total))),
+    call(Ledger, readState(config, c => ({ type: "ADD", pairs: c.pairs.length }))),
     call(worker("Account", "ann"), { type: "deposit", args: [5] }),
     forEach(readState(config, c => c.pairs), (pair, { done }) => call(Rates, { pair }, done), { results: all => send(outbox, all) }),
     forEach([1, 2], (item, { done }) => done(readState(item, n => n.toFixed())), { results: all => send(outbox, all) }),
