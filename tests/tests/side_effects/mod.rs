@@ -5,11 +5,13 @@
 //! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of cases.
 
 mod bank;
+mod case;
 mod checks;
 mod generate;
 mod sagas;
 mod script;
 mod stored;
+mod streams;
 mod trace;
 mod world;
 

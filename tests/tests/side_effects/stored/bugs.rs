@@ -1,6 +1,6 @@
 //! The errors that suspend a run of edition 2, and those that do not.
 
-use crate::side_effects::stored::case::Case;
+use crate::side_effects::case::Case;
 use crate::side_effects::stored::steps::{TOP, check};
 
 #[test]

@@ -5,7 +5,7 @@
 
 use cluster::engine::script;
 
-use crate::side_effects::stored::case::{Case, RETRY_AFTER_MS};
+use crate::side_effects::case::{Case, RETRY_AFTER_MS};
 
 /// The report for a request that the service may still perform after its undo.
 const OVERTAKEN: &str = "outcome unknown at s.js:1: the call to Bank timed out";

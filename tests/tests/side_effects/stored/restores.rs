@@ -1,6 +1,6 @@
 //! The keys of requests that a run makes after a restore has discarded a part of its past.
 
-use crate::side_effects::stored::case::{Case, json};
+use crate::side_effects::case::{Case, json};
 
 #[test]
 fn a_resent_message_keeps_its_keys_and_a_new_one_does_not() {

@@ -2,7 +2,7 @@
 
 use cluster::record::InstanceStatus;
 
-use crate::side_effects::stored::case::Case;
+use crate::side_effects::case::Case;
 
 pub(crate) const TOP: &str = "'use edition 2'; const retry = { attempts: 3, backoff: 20 }, \
     pay = options => step('pay', () => ask('pay', { timeout: 500 }), { undo: r => ask(`refund${r?.status ?? ''}`), ...options }); \

@@ -1,54 +1,14 @@
-//! Work that needs several turns. The notation is that of `keys`.
+//! The mailbox and the undos of edition 2 during work that needs several turns. The notation is that of `keys`.
 
 use cluster::record::InstanceStatus;
 
-use crate::side_effects::stored::case::Case;
+use crate::side_effects::case::Case;
 use crate::side_effects::stored::steps::TOP;
-
-/// `burn` takes about a fifth of a turn's memory, with little time. `busy` needs several turns.
-const WORK: &str = "const text = 'a'.repeat(1e6), burn = () => { for (let n = 0; n < 4; n++) text.toUpperCase(); }, \
-    busy = async () => { for (let n = 0; n < 60; n++) { burn(); await null; } }, \
-    stream = progress => ask('stream', { timeout: 500, progress });";
+use crate::side_effects::streams::{WORK, assert_requests};
 
 fn start(body: &str, reactions: &str) -> Case {
     let definition = format!("async self => {{ const seen = []; {body}; await ask(seen.join()) }}");
     Case::with(&format!("{TOP}{WORK}"), &definition, reactions)
-}
-
-#[track_caller]
-fn assert_requests(case: &mut Case, expected: &str) {
-    let requests = case.pass(300).requests();
-    assert_eq!(requests, expected, "{:?}", case.view().error);
-}
-
-#[test]
-fn the_work_after_any_input_continues_in_another_turn() {
-    let body = "await stream(async () => { await busy(); seen.push('done') })";
-    for chunks_or_progress in ["c", "p"] {
-        assert_requests(&mut start(body, chunks_or_progress), "stream:A done:B");
-    }
-    let reply = "await ask('photo'); await busy(); seen.push('done')";
-    for large_or_small in ["L", "+"] {
-        assert_requests(&mut start(reply, large_or_small), "photo:A done:B");
-    }
-    assert_requests(&mut start("await busy(); seen.push('done')", ""), "done:A");
-}
-
-#[test]
-fn a_stream_or_large_data_can_take_more_turns_than_other_work() {
-    let long = "for (let n = 0; n < 4; n++) await busy(); seen.push('done')";
-    let after_reply = format!("await ask('photo'); {long}");
-    assert!(start(&after_reply, "+").pass(300).is_suspended());
-    assert_requests(&mut start(&after_reply, "L"), "photo:A done:B");
-    let after_stream = format!("await stream(() => {{}}); {long}");
-    assert_requests(&mut start(&after_stream, "c"), "stream:A done:B");
-}
-
-#[test]
-fn a_turn_that_fits_its_limits_is_not_divided() {
-    // The bug rolls back the whole turn, with its request.
-    let fitting = "await ask('photo'); ask('early'); for (let n = 0; n < 4; n++) { burn(); await null; } seen[0].missing";
-    assert_requests(&mut start(fitting, "L"), "photo:A");
 }
 
 #[test]
@@ -70,30 +30,4 @@ fn a_cancellation_of_a_suspended_continuation_runs_the_undos() {
     assert!(case.pass(300).is_suspended());
     assert_requests(case.cancel(), "pay:A stream:B refund200:C");
     assert_eq!(case.view().status, InstanceStatus::Killed);
-}
-
-#[test]
-fn one_job_still_has_a_limit() {
-    let mut case = start("await stream(() => {}); await busy(); for (;;) burn()", "c");
-    assert!(case.pass(300).is_suspended());
-    assert_eq!(case.view().error.unwrap().code, "E0402");
-}
-
-#[test]
-fn a_fix_resumes_a_run_whose_continuation_has_failed() {
-    let body = "await ask('pay'); await stream(() => {}); await busy(); seen.push(seen[0].missing)";
-    let mut case = start(body, "+c");
-    assert!(case.pass(300).is_suspended());
-    assert_requests(
-        case.edit("seen[0].missing", "'fixed'"),
-        "pay:A stream:B fixed:C",
-    );
-}
-
-#[test]
-fn a_run_whose_turns_were_divided_migrates() {
-    let body = "await stream(() => {}); await busy(); await receive(); seen.push('old')";
-    let mut case = start(body, "c");
-    case.pass(300).edit("'old'", "'new'").send("1");
-    assert_requests(&mut case, "stream:A new:B");
 }
