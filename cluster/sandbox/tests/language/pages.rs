@@ -19,6 +19,7 @@ use vm::source::Lookup as _;
 use vm::{BuildLimits, Data, Limits, Sources};
 
 use crate::language::cases::{Case, Document};
+use crate::language::stored;
 
 /// Returns the pages, sorted by name.
 pub(crate) fn pages() -> Vec<PathBuf> {
@@ -166,7 +167,6 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("W0039", "covered by the compiler's tests of portability"),
     ("W0040", "covered by the compiler's tests of portability"),
     ("W0041", "covered by the compiler's tests of portability"),
-    ("W0042", "covered by the compiler's tests of lints"),
     ("W0043", "covered by the compiler's tests of portability"),
     (
         "W0052",
@@ -176,7 +176,8 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
 
 #[test]
 fn every_code_of_an_error_has_a_case() {
-    let text: String = pages()
+    let text: String = [pages(), stored::pages()]
+        .concat()
         .iter()
         .map(|page| std::fs::read_to_string(page).unwrap())
         .collect();
