@@ -11,10 +11,3 @@ pub mod oracle;
 pub mod random;
 pub mod services;
 pub mod wait;
-
-/// The name and the text of a manifest that gives workflows and actors the retry rules of new projects. Edition 1 is the
-/// default, so each script keeps the edition that its imports or its directive select.
-pub const MANIFEST: (&str, &str) = (
-    "troupe.project.json",
-    r#"{ "edition": 1, "retries": "requests" }"#,
-);
