@@ -35,11 +35,11 @@ fn a_deploy_returns_its_workers() {
     let programs = deployed["programs"].as_array().unwrap();
     assert_eq!(
         programs[0]["workers"],
-        json!([{ "name": "Counter", "daemon": true, "keyed": true, "reactive": false }])
+        json!([{ "name": "Counter", "daemon": true, "keyed": true, "reactive": false, "model": "tree" }])
     );
     assert_eq!(
         programs[1]["workers"],
-        json!([{ "name": "Asks", "daemon": false, "keyed": false, "reactive": false }])
+        json!([{ "name": "Asks", "daemon": false, "keyed": false, "reactive": false, "model": "tree" }])
     );
     assert_eq!(programs[0]["hash"].as_str().unwrap().len(), 64);
     assert_eq!(deployed["unserved"], json!(["Nobody"]));

@@ -36,17 +36,25 @@ fn versions_share_their_storage_and_survive_a_split_and_a_restore() {
     while padding.len() < 400_000 {
         write!(padding, "{:x}", random.bits()).unwrap();
     }
-    for version in 0..4 {
+    let directory = tempfile::tempdir().unwrap();
+    let back_up = |cluster: &Cluster, name: &str| {
+        let path = directory.path().join(name);
+        run(cluster, &format!("backup --to {}", path.display()));
+        path
+    };
+    let start_version = |version: usize| {
         deploy(&cluster, version, &padding);
         run(&cluster, &format!("start Job --key {version}"));
-    }
+    };
+    start_version(0);
+    let first = back_up(&cluster, "first.backup");
+    (1..4).for_each(start_version);
     run(&cluster, "cluster split 0 --yes");
     assert_eq!(run(&cluster, "call Job/0 parts"), json!(vec![0; 6]));
-    let directory = tempfile::tempdir().unwrap();
-    let backup = directory.path().join("all.backup");
-    run(&cluster, &format!("backup --to {}", backup.display()));
-    // The system group and both groups have a copy.
-    assert!(backup.metadata().unwrap().len() < 5 * padding.len() as u64);
+    let backup = back_up(&cluster, "all.backup");
+    // The system group and each group have a copy of what the versions share: two copies before, and three now.
+    let [before, now] = [&first, &backup].map(|path| path.metadata().unwrap().len());
+    assert!(now < 2 * before, "{now} bytes, after {before}");
 
     cluster.nodes[0].kill();
     cluster.nodes[0].lose_data();

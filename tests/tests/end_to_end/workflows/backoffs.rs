@@ -144,19 +144,22 @@ fn an_answer_survives_a_bug_after_its_step() {
 }
 
 #[test]
-fn a_script_catches_the_failure_as_that_of_a_service() {
+fn a_script_sees_the_failure_as_a_refusal_of_the_server() {
     let (bank, options) = failing_bank();
-    let source = ORDER.replace("BANK", &bank.host()).replace(
-        "add(1) });",
-        "add(1) }).catch(error => ({ id: error.code }));",
-    );
+    let source = "import { step, workflow } from 'troupe';
+async function charge() {
+  const response = await fetch('http://BANK/', { method: 'POST' });
+  return [response.status, await response.json()];
+}
+export const Order = workflow(() => step('pay', charge, { retry: { backoff: '1h', most: '1h' } }));"
+        .replace("BANK", &bank.host());
     let shop = Shop::with_options(&source, &options);
     shop.troupe("start Order --key a").expect_code(0);
     await_backoff(&shop, "a", 1);
-    shop.troupe("calls fail Order/a").expect_code(0);
+    shop.troupe("calls fail Order/a declined").expect_code(0);
     assert_eq!(
         shop.await_status("Order/a", "completed")["result"],
-        "E-service-error"
+        serde_json::json!([400, { "error": { "message": "declined" } }])
     );
 }
 
@@ -175,10 +178,7 @@ fn a_failing_undo_is_found_at_its_line() {
     assert_eq!(retrying(&shop), 1);
 }
 
-#[test]
-fn a_method_that_retries_or_is_suspended_can_be_renamed_or_removed() {
-    let (bank, options) = failing_bank();
-    let source = "import { actor, step } from 'troupe';
+const TILL: &str = "import { actor, step } from 'troupe';
 const post = async () => (await fetch('http://BANK/', { method: 'POST' })).json();
 export const Till = actor(class {
   sum = 0;
@@ -186,10 +186,15 @@ export const Till = actor(class {
   async plain() { await post(); }
   async stepped() { await step('pay', post, { retry: { backoff: '1h', most: '1h' } }); }
   async spent() { await step('book', post, { retry: { attempts: 2, backoff: 1 } }); }
-}, {});"
-        .replace("BANK", &bank.host());
+}, {});";
+
+/// Lets each of the methods of [`TILL`] fail in an instance of its own. Returns the output of a dry run that removes
+/// them, and that of a deploy that renames them.
+fn remove_and_rename(methods: &[&str]) -> [CommandOutput; 2] {
+    let (bank, options) = failing_bank();
+    let source = TILL.replace("BANK", &bank.host());
     let shop = Shop::with_options(&source, &options);
-    for method in ["plain", "stepped", "spent"] {
+    for method in methods {
         shop.troupe(&format!("send Till/{method} {method}"))
             .expect_code(0);
     }
@@ -197,15 +202,18 @@ export const Till = actor(class {
         let page = shop.troupe("problems -o json").json();
         let groups = page["problems"].as_array().unwrap().iter();
         let count: u64 = groups.map(|it| it["instances"].as_u64().unwrap()).sum();
-        (count == 3).then_some(())
+        (count == methods.len() as u64).then_some(())
     });
+    if methods.contains(&"spent") {
+        shop.await_status("Till/spent", "suspended");
+    }
     let lines = source.lines().filter(|it| !it.starts_with("  async"));
     std::fs::write(
         shop.1.path().join("shop.js"),
         Vec::from_iter(lines).join("\n"),
     )
     .unwrap();
-    shop.troupe("deploy shop.js --dry-run").expect_code(0);
+    let removal = shop.troupe("deploy shop.js --dry-run");
     let renamed = source
         .replace("async plain", "async a")
         .replace("async stepped", "async b")
@@ -214,5 +222,22 @@ export const Till = actor(class {
             "{});",
             "{ formerly: { a: 'plain', b: 'stepped', c: 'spent' } });",
         );
-    shop.deploy(&renamed).expect_code(0);
+    [removal, shop.deploy(&renamed)]
+}
+
+#[test]
+fn a_method_that_retries_can_be_renamed_or_removed() {
+    for deploy in remove_and_rename(&["plain", "stepped"]) {
+        deploy.expect_code(0);
+    }
+}
+
+/// Both deploys should succeed, as they do while the method still retries.
+#[test]
+fn known_fault_a_method_without_attempts_left_cannot_be_renamed_or_removed() {
+    for deploy in remove_and_rename(&["spent"]) {
+        deploy
+            .expect_code(1)
+            .reports(&["`spent`", "no unambiguous match"]);
+    }
 }

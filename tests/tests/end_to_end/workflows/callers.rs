@@ -94,7 +94,10 @@ fn a_revert_suspends_shifted_calls_until_they_are_cancelled_answered_or_accepted
     shop.await_status("Order/2", "completed");
     shop.deploy(&SOURCE.replace("{}", "{ book: 'book(fee, cents)' }"))
         .expect_code(0);
-    shop.troupe("resume Order/3").expect_code(0);
+    // The deployed code would have sent the arguments in the other order.
+    let refused = shop.troupe("resume Order/3").expect_code(1);
+    refused.reports(&["--accept requests", "--keep-program"]);
+    shop.troupe("resume Order/3 --keep-program").expect_code(0);
     shop.await_status("Order/3", "completed");
     assert_eq!(shop.call("Till/1 total"), 2047);
 }
