@@ -25,8 +25,8 @@ fn tree(fill: &str, change: &str) -> String {
 
 fn class(fill: &str, change: &str) -> String {
     format!(
-        "{HELPERS} const cache = new Map();
-         export const Big = act(class {{
+        "import {{ actor }} from 'troupe'; {HELPERS} const cache = new Map();
+         export const Big = actor(class {{
            set({{ n, i }}) {{ const data = this.data; if (n) this.data = {fill}; else {change}; this.last = i; }}
          }});"
     )
@@ -146,7 +146,8 @@ fn a_small_change_to_the_large_state_of_a_class_writes_little() {
 #[test]
 fn one_large_instance_stays_cached_beyond_the_budget_while_it_is_in_use() {
     const BUDGET: usize = 1 << 20;
-    let Replicas([mut bench, _]) = Replicas::new(Semantics::new(4), &class("'x'.repeat(n)", "{}"));
+    let Replicas([mut bench, _]) =
+        Replicas::new(vm::semantics::LATEST, &class("'x'.repeat(n)", "{}"));
     bench.shard.set_cache_budget(BUDGET);
     let mut fill = |key: &str, bytes: usize| {
         let message = format!(r#"{{ "type": "set", "n": {bytes} }}"#);
@@ -226,12 +227,13 @@ fn a_record_that_changes_without_a_turn_has_one_hash_whether_or_not_its_run_is_d
 fn the_reply_of_one_child_rewrites_little_of_a_parent_with_many() {
     // Five children end one by one and out of order, and then all others together.
     let script = "
-const Child = act(async (self, { config }) => {
+import { sleep, spawn, workflow } from 'troupe';
+const Child = workflow(async config => {
   await sleep(config % 200 ? 100 : 1 + config * 3 / 200 % 5);
   return config;
 });
-export const Big = act(async () => {
-  const results = Array.from({ length: 1000 }, async (_, i) => await spawn(Child, i, { result: true }));
+export const Big = workflow(async () => {
+  const results = Array.from({ length: 1000 }, async (_, i) => await spawn(Child, i));
   return (await Promise.all(results)).every((result, i) => result === i);
 });";
     let mut replicas = Replicas::new(vm::semantics::LATEST, script);

@@ -1,25 +1,24 @@
-//! Tests the limit on the scheduler's searches, the cost of code outside turns, and quarantined turns.
+//! Tests the cost of code outside turns, and quarantined turns.
 
 use super::scripts::{bench, deploy, send_json, states};
 use super::*;
 use crate::engine::script::ScriptEngine;
-use crate::entries::command::{PauseRequest, ResumeRequest};
-use crate::record::{DisplayStatus, TurnOutcome};
+use crate::entries::command::ResumeRequest;
+use crate::record::DisplayStatus;
 use crate::replay::Replay;
 use crate::shard::TurnMonitor;
-use vm::Semantics;
 
-const ADD: &str = r#"{ "type": "add", "args": [] }"#;
+pub(super) const ADD: &str = r#"{ "type": "add", "args": [] }"#;
 
-fn under(semantics: Semantics, source: &str) -> Bench {
+fn deployed(source: &str) -> Bench {
     let mut bench = bench(&[]);
-    bench.one(Command::SetSemantics(semantics));
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
     deploy(&mut bench, "w.js", source);
     bench
 }
 
 /// Quarantines all script code, or none.
-struct Quarantine(bool);
+pub(super) struct Quarantine(pub(super) bool);
 
 impl TurnMonitor for Quarantine {
     fn enter(&self, _: &Address) -> bool {
@@ -30,41 +29,14 @@ impl TurnMonitor for Quarantine {
 }
 
 #[test]
-fn searches_are_limited_from_version_5() {
-    // Each `receive` follows all enclosing scopes, which takes no instructions.
-    let source = "export const W = act(async () => {
-      await receive();
-      const down = async n => n === 0 ? burst() : attempt(async () => { await n; await down(n - 1); });
-      const burst = () => { for (let n = 0; n < 2000; n++) receive(); };
-      await down(500);
-    });";
-    for (semantics, is_limited) in [(4, false), (5, true)] {
-        let mut bench = under(Semantics::new(semantics), source);
-        let turn = vm::Limits {
-            turn_instructions: 200_000,
-            ..Default::default()
-        };
-        bench.one(Command::Configure(Box::new(crate::limits::ShardLimits {
-            turn,
-            ..Default::default()
-        })));
-        send_json(&mut bench, "W/a", "{}");
-        let history = query::history(bench.shard.store(), &address("W/a"), 1, 10).unwrap();
-        let exceeded = history.iter().any(|(_, step)| {
-            matches!(&step.outcome, TurnOutcome::Trapped(error) if error.code == "E0401")
-        });
-        assert_eq!(exceeded, is_limited, "version {semantics}");
-    }
-}
-
-#[test]
 fn labels_cost_what_they_read() {
     let cost = |labels: &str| {
         let source = format!(
-            "export const W = act(class {{ rows = Array(5000).fill(1); big = 7n; n = 0; add() {{ this.n++; }} }},
+            "import {{ actor }} from 'troupe';
+             export const W = actor(class {{ rows = Array(5000).fill(1); big = 7n; n = 0; add() {{ this.n++; }} }},
                {{ labels: s => ({labels}) }});"
         );
-        let mut bench = under(Semantics::new(5), &source);
+        let mut bench = deployed(&source);
         send_json(&mut bench, "W/a", ADD);
         send_json(&mut bench, "W/a", ADD);
         let found = query::labels(bench.shard.store(), &address("W/a")).unwrap();
@@ -79,11 +51,11 @@ fn labels_cost_what_they_read() {
 
 #[test]
 fn a_quarantined_turn_holds_its_instance_until_it_is_resumed() {
-    let class = "export const W = act(class { n = 0; add() { this.n++; } });";
+    let class = "import { actor } from 'troupe'; export const W = actor(class { n = 0; add() { this.n++; } });";
     let tree = "export const W = act(() => withState(() => ({ n: 0 }), s =>
       whileLoop(() => waitFor(m => true, () => modifyState(s, s => ({ n: s.n + 1 }))))), { daemon: true });";
     for source in [class, tree] {
-        let (mut bench, target) = (under(Semantics::new(5), source), address("W/a"));
+        let (mut bench, target) = (deployed(source), address("W/a"));
         send_json(&mut bench, "W/a", ADD);
         bench.shard.set_monitor(Arc::new(Quarantine(true)));
         send_json(&mut bench, "W/a", ADD);
@@ -111,26 +83,4 @@ fn a_quarantined_turn_holds_its_instance_until_it_is_resumed() {
         assert_eq!(replay.replayed().first_difference, None);
         assert_eq!(replay.snapshot(), bench.view("W/a").unwrap().snapshot);
     }
-}
-
-#[test]
-fn before_version_5_a_quarantined_turn_leaves_a_dead_letter_and_a_pause() {
-    let mut bench = under(
-        Semantics::new(4),
-        "export const W = act(class { n = 0; add() { this.n++; } });",
-    );
-    send_json(&mut bench, "W/a", ADD);
-    bench.shard.set_monitor(Arc::new(Quarantine(true)));
-    send_json(&mut bench, "W/a", ADD);
-    bench.shard.set_monitor(Arc::new(Quarantine(false)));
-    assert_eq!(bench.dead(), [crate::codes::QUARANTINED]);
-    assert!(bench.view("W/a").unwrap().is_paused);
-    let gateway = bench.gateway();
-    bench.one(Command::Pause(PauseRequest {
-        gateway,
-        target: address("W/a"),
-        paused: false,
-    }));
-    send_json(&mut bench, "W/a", ADD);
-    assert_eq!(states(&bench, "W/a"), [r#"{"n":2}"#]);
 }

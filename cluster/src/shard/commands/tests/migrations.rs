@@ -248,7 +248,8 @@ export const Page = act((self, { outbox }) => withState(() => ({ n: 0 }), page =
 }
 
 const SLOW: &str = "
-export const Slow = act(class {
+import { actor, sleep } from 'troupe';
+export const Slow = actor(class {
   total = 0;
   async add(n) { await sleep(100); this.total += n; }
 }, { key: () => 'a' });

@@ -1,12 +1,13 @@
-//! Tests that the next run of an async or class worker inherits its states with their classes and identity.
+//! Tests that the next run of an actor inherits its states with their classes and identity.
 
 use super::next_runs::{emitted, replays, restart};
 use super::scripts::{bench, deploy, send_json, states};
 use super::*;
 
-const PURSE: &str = "Purse/a";
+pub(super) const PURSE: &str = "Purse/a";
 
 const SHOP: &str = "
+import { actor, emit } from 'troupe';
 class Money {
   #cents;
   constructor(cents) { this.#cents = cents; }
@@ -16,12 +17,12 @@ class Money {
 class Log { lines = []; add = line => this.lines.push(line); }
 const EUR = { code: 'EUR' }, LIMITS = { most: 5 }, SEEN = [], TAG = Symbol();
 const double = n => n * 2;
-export const Purse = act(class {
+export const Purse = actor(class {
   #secret = 0;
   log = new Log();
   hooks = [() => 'new hook'];
   waiting = null;
-  constructor(self, { outbox }) { this.say = value => send(outbox, value); }
+  constructor() { this.say = value => emit(value); }
   fill() {
     this.#secret = 2n ** 70n;
     this.first = new Money(5);
@@ -60,7 +61,7 @@ fn restart_in(bench: &mut Bench, script: &str) {
     restart(bench, PURSE);
 }
 
-fn shown(bench: &mut Bench) -> String {
+pub(super) fn shown(bench: &mut Bench) -> String {
     send_json(bench, PURSE, r#"{ "type": "show" }"#);
     let error = bench.view(PURSE).unwrap().error;
     emitted(bench, PURSE)
@@ -115,10 +116,10 @@ fn a_missing_class_or_private_field_fails_the_start_and_loses_nothing() {
 #[test]
 fn migrate_converts_a_class_that_no_longer_exists() {
     let mut bench = started(SHOP, r#"{ "type": "fill" }"#);
-    let next = "export const Purse = act(class {
+    let next = "import { actor, emit } from 'troupe';
+    export const Purse = actor(class {
       #secret; #cents = 0; added = 1;
-      constructor(self, { outbox }) { this.outbox = outbox; }
-      show() { send(this.outbox, [this.#cents, this.from, this.added, typeof this.#secret, 'first' in this]); }
+      show() { emit([this.#cents, this.from, this.added, typeof this.#secret, 'first' in this]); }
     }, { version: 2, migrate: (old, from) => ({ '#cents': old.first['#cents'], from }) });";
     restart_in(&mut bench, next);
     assert_eq!(shown(&mut bench), r#"[5,1,1,"bigint",false]"#);
@@ -127,32 +128,13 @@ fn migrate_converts_a_class_that_no_longer_exists() {
 }
 
 #[test]
-fn the_states_of_a_function_share_objects_and_may_use_local_classes() {
-    let script = "function Point(x) { this.x = x; }
-    export const Purse = act(async (self, { outbox }) => {
-      class Item { #n = 7; n() { return this.#n; } }
-      const first = state({ stale: 1 }), second = state([], { as: 'list' });
-      for (;;) {
-        if ((await receive()).type === 'show') {
-          send(outbox, [first.item.n(), first.list === second, second[0] instanceof Point, 'stale' in first]);
-        } else {
-          Object.assign(first, { item: new Item(), list: second });
-          second.push(new Point(1));
-          delete first.stale;
-        }
-      }
-    }, { daemon: true });";
-    let mut bench = started(script, "{}");
-    restart_in(&mut bench, &format!("// Changed.\n{script}"));
-    assert_eq!(shown(&mut bench), "[7,true,true,false]");
-}
-
-#[test]
-fn trees_and_classes_inherit_from_each_other() {
+fn trees_and_actors_inherit_from_each_other() {
     let tree = "export const Purse = act(self => withState(() => 0, n => whileLoop(() =>
       waitFor(m => true, () => modifyState(n, n => n + 3))), { version: 2 }), { daemon: true });";
     let class = |options| {
-        format!("export const Purse = act(class {{ cents = 0; #hidden = 1; }}, {options});")
+        format!(
+            "import {{ actor }} from 'troupe'; export const Purse = actor(class {{ cents = 0; #hidden = 1; }}, {options});"
+        )
     };
     let mut bench = started(tree, "{}");
     restart_in(&mut bench, &class("{ version: 2 }"));
@@ -161,40 +143,8 @@ fn trees_and_classes_inherit_from_each_other() {
         &mut bench,
         &class("{ version: 3, migrate: (cents, from) => ({ cents, from }) }"),
     );
-    assert_eq!(states(&bench, PURSE), [r#"{"cents":3,"from":2}"#]);
+    assert_eq!(states(&bench, PURSE)[0], r#"{"cents":3,"from":2}"#);
     restart_in(&mut bench, tree);
     assert_eq!(states(&bench, PURSE), [r#"{"cents":3,"from":2}"#]);
     replays(&bench, PURSE);
-}
-
-/// As with a daemon tree, only a run that has failed for good passes its state on without `troupe restart`.
-#[test]
-fn a_class_keeps_its_state_after_a_failure_but_not_after_idle_or_a_restart_from_the_start() {
-    for (options, message, expected) in [
-        ("{ restart: { attempts: 1 } }", r#"{ "type": "fail" }"#, "1"),
-        (
-            "{ restart: { from: 'start' } }",
-            r#"{ "type": "fail" }"#,
-            "0",
-        ),
-        ("{ idle: 500 }", r#"{ "type": "show" }"#, "0"),
-    ] {
-        let script = format!(
-            "export const Purse = act(class {{
-              #n = 0;
-              constructor(self, {{ outbox }}) {{ this.outbox = outbox; }}
-              add() {{ this.#n++; }}
-              fail() {{ setTimeout(() => {{ throw new Error('broken'); }}, 10); }}
-              show() {{ send(this.outbox, this.#n); }}
-            }}, {options});"
-        );
-        let mut bench = started(&script, r#"{ "type": "add" }"#);
-        let first = bench.view(PURSE).unwrap().run;
-        send_json(&mut bench, PURSE, message);
-        for _ in 0..5 {
-            bench.advance(300);
-        }
-        assert_eq!(shown(&mut bench), expected, "{options}");
-        assert_ne!(bench.view(PURSE).unwrap().run, first, "{options}");
-    }
 }

@@ -53,8 +53,12 @@ pub(super) fn bench(sources: &[(&str, &str)]) -> Bench {
 pub(super) fn deploy(bench: &mut Bench, name: &str, text: &str) {
     let source = vm::Source::new(name, text);
     let compiled = compiler::compile(&source, &vm::BuildLimits::default()).unwrap();
-    let names = compiled.program.workers().filter(|worker| worker.exported);
-    let id = ProgramId(compiled.program.hash().0);
+    activate(bench, &compiled.program);
+}
+
+pub(super) fn activate(bench: &mut Bench, program: &vm::Program) {
+    let names = program.workers().filter(|worker| worker.exported);
+    let id = ProgramId(program.hash().0);
     let activate = Activate {
         namespace: Namespace::default(),
         version: bench.index + 1,
@@ -62,7 +66,7 @@ pub(super) fn deploy(bench: &mut Bench, name: &str, text: &str) {
         removed: Vec::new(),
     };
     let install = Install {
-        program: compiled.program.encode().into(),
+        program: program.encode().into(),
     };
     let outcomes = bench.apply(vec![Command::Install(install), Command::Activate(activate)]);
     assert_eq!(outcomes, [Outcome::Done, Outcome::Done]);

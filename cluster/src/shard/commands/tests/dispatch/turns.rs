@@ -2,8 +2,10 @@
 
 use super::*;
 use crate::limits::ShardLimits;
+use crate::shard::commands::tests::stored;
 
-/// Two workers that make `count` calls for each message. A request is `{ tag, url }`.
+/// Two workers that make `count` calls for each message. A request is `{ tag, url }`. They are stored,
+/// so that they also run under earlier semantics versions, and leave every retry to the dispatcher.
 pub(in crate::shard::commands::tests) const BATCHES: &str = "'use edition 2';
 const batch = async () => {
   const { tag, count = 1, priority, url } = await receive(m => m.tag);
@@ -27,7 +29,7 @@ pub(super) fn batches(semantics: Semantics, window: u64) -> Bench {
     } else {
         BATCHES.replace(", { priority }", "")
     };
-    deploy(&mut bench, "a.js", &script);
+    stored::deploy(&mut bench, &script, semantics);
     bench
 }
 
@@ -142,7 +144,7 @@ fn higher_priorities_go_first() {
 #[test]
 fn a_priority_is_an_unknown_option_before_semantics_version_6() {
     let mut bench = batches(Semantics::new(5), 1);
-    deploy(&mut bench, "a.js", BATCHES);
+    stored::deploy(&mut bench, BATCHES, Semantics::new(5));
     assert_eq!(start(&mut bench, "News/a", "a", 1), []);
     let view = format!("{:?}", bench.view("News/a").unwrap().error);
     assert!(view.contains("priority"), "{view}");
@@ -211,7 +213,11 @@ export { Branch, Leaf };";
         (latest, 40_000, "aabaa"),
     ] {
         let mut bench = batches(semantics, 1);
-        deploy(&mut bench, "b.js", TREE);
+        if semantics == latest {
+            deploy(&mut bench, "b.js", TREE);
+        } else {
+            stored::deploy(&mut bench, TREE, semantics);
+        }
         for (key, tag, count) in [("{a}1", "a", 2), ("{a}2", "a", 2), ("b", "b", 1)] {
             let input = format!(r#"{{ "tag": "{tag}", "count": {count}, "size": {size} }}"#);
             bench.start_with(&format!("Root/{key}"), Some(body(&input)));

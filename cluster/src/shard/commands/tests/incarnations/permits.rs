@@ -2,7 +2,8 @@
 
 use super::super::dispatch::limits::limit;
 use super::super::dispatch::turns::{BATCHES, in_flight};
-use super::super::scripts::{deploy, send_json};
+use super::super::scripts::send_json;
+use super::super::stored;
 use super::*;
 use crate::engine::script::ScriptEngine;
 use crate::entries::dispatch::{RequestEvent, ServiceReport};
@@ -19,7 +20,7 @@ impl World {
         for bench in &mut world.shards {
             bench.reopen(Arc::new(ScriptEngine));
             bench.one(Command::SetSemantics(vm::semantics::LATEST));
-            deploy(bench, "a.js", BATCHES);
+            stored::deploy(bench, BATCHES, vm::semantics::LATEST);
             bench.one(limit(HOST, concurrency, 0));
         }
         world

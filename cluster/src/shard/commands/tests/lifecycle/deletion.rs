@@ -9,6 +9,7 @@ use crate::entries::dispatch::{RequestEvent, ServiceReport};
 use crate::keys;
 use crate::replay::Replay;
 use crate::shard::commands::tests::scripts::{self, body, send_json, states};
+use crate::shard::commands::tests::stored;
 
 const DAY_MS: u64 = 24 * HOUR_MS;
 
@@ -194,9 +195,10 @@ fn the_same_due_time_has_new_keys_after_each_deletion() {
 #[test]
 fn a_queued_call_that_was_cancelled_does_not_reach_the_next_run() {
     let mut bench = cluster(SOURCE);
+    // A workflow never withdraws a call to a worker.
     let caller = "'use edition 2';
 export const Caller = act(async () => { await call(worker('Cart', 'a'), { type: 'add', args: [2] }); });";
-    scripts::deploy(&mut bench, "caller.js", caller);
+    stored::deploy(&mut bench, caller, vm::semantics::LATEST);
     call(&mut bench, "Cart/a", "close", 0);
     call(&mut bench, "Cart/a", "add", 1);
     bench.start_with("Caller/1", None);

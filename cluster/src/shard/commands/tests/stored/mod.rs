@@ -1,9 +1,12 @@
 //! Tests stored programs in a shard.
 
+mod metering;
+mod restored_states;
+
 use stored_programs::Sources;
 use vm::Semantics;
 
-use super::scripts::bench;
+use super::scripts::{activate, bench};
 use super::*;
 
 /// Returns the program that a cluster at this semantics version has stored for a script.
@@ -11,6 +14,18 @@ pub(super) fn program(text: &str, semantics: Semantics) -> vm::Program {
     Sources::script("a.js", text)
         .for_semantics(semantics)
         .program("shard")
+}
+
+pub(super) fn deploy(bench: &mut Bench, text: &str, semantics: Semantics) {
+    activate(bench, &program(text, semantics));
+}
+
+/// Returns a shard at a semantics version that runs the stored program of a script.
+pub(super) fn under(semantics: Semantics, text: &str) -> Bench {
+    let mut bench = bench(&[]);
+    bench.one(Command::SetSemantics(semantics));
+    deploy(&mut bench, text, semantics);
+    bench
 }
 
 #[test]
