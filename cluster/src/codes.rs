@@ -14,6 +14,8 @@ pub const RUNNING: &str = "E-running";
 pub const ENDED: &str = "E-ended";
 /// The run ended while the message was in its mailbox.
 pub const MAILBOX_LEFT: &str = "E-mailbox-left";
+/// No wait of a command tree accepts the message.
+pub const UNACCEPTED: &str = "E-unaccepted";
 /// Too much work is queued; retry later.
 pub const BUSY: &str = "E-busy";
 /// The state store has too many unflushed bytes to accept client requests; retry later.

@@ -51,6 +51,19 @@ pub trait Program: Send + Sync {
     /// Returns the program's edition.
     fn edition(&self) -> vm::Edition;
 
+    /// Returns the edition that one worker follows.
+    fn edition_of(&self, worker: &str) -> vm::Edition {
+        match self.worker(worker) {
+            Some(facts) if !facts.is_async && !facts.reactive => self.edition().of_trees(),
+            _ => self.edition(),
+        }
+    }
+
+    /// Returns whether the program has the runtime of workflows and also a command tree.
+    fn is_mixed(&self) -> bool {
+        false
+    }
+
     /// Returns the names of the exported workers.
     fn exported(&self) -> Vec<String>;
 
@@ -298,6 +311,8 @@ pub struct Remarks {
     pub needs_operator: Option<Failure>,
     /// The errors of the steps that are being retried, if the turn has changed them.
     pub retrying: Option<Vec<Failure>>,
+    /// Whether no wait of a command tree accepts the message, which becomes a dead letter.
+    pub is_unaccepted: bool,
     /// Whether the run waits in `upgrade()`.
     pub is_at_upgrade: bool,
     /// Descriptions of the side effects whose outcome is unknown or that were not undone.

@@ -57,6 +57,18 @@ pub(crate) fn check_semantics(
     ))
 }
 
+/// Rejects a command tree that a node of an earlier release would take for a workflow or an actor.
+pub(crate) fn check_mixed(is_mixed: bool, semantics: Semantics) -> Result<(), Rejection> {
+    if !is_mixed || semantics.runs_mixed_programs() {
+        return Ok(());
+    }
+    let message = format!(
+        "a command tree in a script with workflows, actors or standard JavaScript needs semantics version 8, but \
+         version {semantics} is active; finish the upgrade of all nodes and deploy again"
+    );
+    Err(Rejection::new(codes::SEMANTICS, message))
+}
+
 /// Rejects the options that nodes of an earlier release cannot decode.
 fn check_timeout_options(program: &vm::Program, semantics: Semantics) -> Result<(), Rejection> {
     if semantics.has_timeout_options()
@@ -121,6 +133,7 @@ pub(crate) fn inspect(bytes: &[u8], semantics: Semantics) -> Result<Inspected, R
     match script::decode(bytes) {
         Ok(program) => {
             check_semantics(program.is_standard(), program.edition(), semantics)?;
+            check_mixed(program.is_mixed(), semantics)?;
             check_timeout_options(&program, semantics)?;
             let exported = || program.workers().filter(|worker| worker.exported);
             let subscription = |worker: &vm::WorkerDefinition| {

@@ -32,7 +32,11 @@ impl Worker {
         }
         let read = |run: &Worker, instructions: &mut u64| {
             let address = &run.core.identity.address;
-            let host = QueryHost { address, context };
+            let host = QueryHost {
+                worker: definition,
+                address,
+                context,
+            };
             // A workflow has no state before its start, or while it waits for a slot.
             let has_state =
                 run.tasks.is_some() || run.phase() != Phase::New && !definition.is_async();

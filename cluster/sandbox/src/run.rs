@@ -234,7 +234,10 @@ pub(crate) fn instance(worker: &str, key: Option<&str>) -> Result<Address, Addre
 }
 
 /// Returns the requested worker, or the only exported one.
-pub(crate) fn named_worker(program: &Program, requested: Option<&str>) -> Result<String, RunError> {
+///
+/// # Errors
+/// Fails if the worker is unknown or ambiguous.
+pub fn named_worker(program: &Program, requested: Option<&str>) -> Result<String, RunError> {
     let exported = program.workers().filter(|worker| worker.exported);
     let exported: Vec<&str> = exported.map(|worker| worker.name.as_str()).collect();
     let requested = requested.map(|name| program.worker(name).map_or(name, |it| it.name.as_str()));

@@ -9,3 +9,4 @@ mod methods;
 mod module_timers;
 mod payments;
 mod suspensions;
+mod tree_rules;

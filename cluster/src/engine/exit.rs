@@ -82,7 +82,8 @@ fn error_with(mut properties: PropertyTable<Data>, value: Option<Data>) -> Body 
     Body::from_data(error.expect("a sendable value fits into an error"))
 }
 
-/// Builds the error for a call that its worker will never answer. It is retryable, because the worker may be fixed.
+/// Builds the error for a call that its worker will never answer. It is retryable, because the worker may be fixed,
+/// unless the worker has rejected the request itself.
 pub(crate) fn no_reply(by: &Address, thrown: &Thrown, wording: &dyn Wording) -> Body {
     let Failure { code, message, .. } = &thrown.failure;
     let mut properties: PropertyTable<Data> = PropertyTable::default();
@@ -91,8 +92,11 @@ pub(crate) fn no_reply(by: &Address, thrown: &Thrown, wording: &dyn Wording) -> 
         "message".into(),
         Data::text(wording.no_reply(by, code, message)),
     );
-    properties.insert("passing".into(), Data::Boolean(true));
-    error_with(properties, thrown.value.clone())
+    let is_refusal = code == codes::UNACCEPTED;
+    properties.insert("passing".into(), Data::Boolean(!is_refusal));
+    // A value tells the caller that the request has had no effect.
+    let refusal = is_refusal.then(|| error(thrown, false));
+    error_with(properties, refusal.or_else(|| thrown.value.clone()))
 }
 
 /// Returns the error that a watching parent receives: the value passed to `fail` if it can be sent, otherwise `{ code,

@@ -155,6 +155,10 @@ impl Program for Script {
         self.0.edition()
     }
 
+    fn is_mixed(&self) -> bool {
+        self.0.is_mixed()
+    }
+
     fn exported(&self) -> Vec<String> {
         let exported = self.0.workers().filter(|worker| worker.exported);
         exported.map(|worker| worker.name.clone()).collect()
@@ -381,6 +385,10 @@ fn add_note(ran: &mut TurnResult, note: vm::Note) {
     let remarks = &mut ran.remarks;
     match note {
         vm::Note::Dropped => ran.dropped = true,
+        vm::Note::Unaccepted => {
+            ran.dropped = true;
+            remarks.is_unaccepted = true;
+        }
         vm::Note::Late => ran.late = true,
         vm::Note::Console(line) => ran.console.push(line),
         vm::Note::Unresolved(line) => remarks.unresolved.push(line),

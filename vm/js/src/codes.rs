@@ -128,7 +128,6 @@ codes! {
     BAD_IGNORE = "W0015" "malformed `troupe-ignore` comment";
     UNKNOWN_STATE = "W0016" "unknown state name";
     INEXACT_NUMBER = "W0017" "integer literal loses precision";
-    EARLY_DROPPED = "W0018" "wait drops a message that a later wait needs";
     NEVER_AT_ONCE = "W0019" "`concurrency` has no effect";
     NO_STATE = "W0020" "`query` or `labels` without state";
     STARTS_AGAIN = "W0021" "late message restarts the worker";

@@ -37,6 +37,16 @@ impl Edition {
     pub const fn number(self) -> u32 {
         self as u32 + 1
     }
+
+    /// Returns the edition that a command tree follows in a program of this edition. Beside workflows, it behaves as in
+    /// a restricted program.
+    #[must_use]
+    pub const fn of_trees(self) -> Edition {
+        match self {
+            Edition::Third => Edition::First,
+            earlier => earlier,
+        }
+    }
 }
 
 macro_rules! predicates {

@@ -418,5 +418,8 @@ predicates! {
     8 => {
         /// A program with the runtime of workflows and actors can have command trees.
         runs_mixed_programs,
+        /// A command tree follows the rules that its program records: it loses no message, uses only its own secrets,
+        /// and compares frozen values by content in both object models.
+        follows_tree_rules,
     }
 }

@@ -26,6 +26,8 @@ pub struct Layout {
     pub innermost: Vec<Option<BlockIndex>>,
     /// The block of each handle, sorted by handle.
     pub handles: Vec<(Handle, BlockIndex)>,
+    /// The decoded rules of a command tree or a reactive function.
+    pub rules: Option<super::rules::TreeRules>,
 }
 
 impl Layout {

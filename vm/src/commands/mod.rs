@@ -6,6 +6,8 @@ pub mod code;
 pub mod durations;
 pub mod instruction;
 pub mod options;
+mod reachability;
+pub mod rules;
 mod sagas;
 pub mod schedule;
 pub mod verify;

@@ -43,22 +43,19 @@ impl<'a> Functions<'a> {
     #[inline(always)]
     pub(crate) fn new(
         program: &'a Program,
+        worker: &WorkerDefinition,
         host: &'a RunHost<'a>,
         context: &TurnContext<'a>,
         memory: &'a Memory,
     ) -> Functions<'a> {
         let (limits, semantics) = (context.limits, context.semantics);
-        Functions {
-            machine: Machine::with(
-                program.code().built_ins(),
-                program.code(),
-                host,
-                limits,
-                memory,
-                semantics,
-            ),
+        let code = program.code();
+        let mut functions = Functions {
+            machine: Machine::with(code.built_ins(), code, host, limits, memory, semantics),
             host,
-        }
+        };
+        adapt_to(&mut functions.machine, program, worker);
+        functions
     }
 
     pub(crate) fn host(&self) -> &'a RunHost<'a> {
@@ -158,6 +155,16 @@ impl<'a> Functions<'a> {
     }
 }
 
+/// Makes the functions of a command tree behave alike in standard and restricted programs.
+#[inline]
+fn adapt_to(machine: &mut Machine<'_>, program: &Program, worker: &WorkerDefinition) {
+    if worker.tree_rules(machine.semantics).is_some() {
+        machine.state.parses_all_dates = true;
+        machine.state.compares_contents = program.is_standard();
+        machine.state.is_in_tree = program.is_standard() && !worker.options.reactive;
+    }
+}
+
 #[inline]
 fn call_isolated<'p>(
     machine: &mut Machine<'p>,
@@ -172,6 +179,7 @@ fn call_isolated<'p>(
 /// Calls a script function outside a turn, without time or randomness.
 pub(crate) fn compute(
     program: &Program,
+    worker: &WorkerDefinition,
     function: &Data,
     arguments: &[Data],
     purpose: Purpose,
@@ -180,6 +188,7 @@ pub(crate) fn compute(
 ) -> Result<Data, ScriptError> {
     compute_metered(
         program,
+        worker,
         function,
         arguments,
         purpose,
@@ -191,6 +200,7 @@ pub(crate) fn compute(
 /// Like [`compute`], and adds the cost of the call to `instructions`.
 pub(crate) fn compute_metered(
     program: &Program,
+    worker: &WorkerDefinition,
     function: &Data,
     arguments: &[Data],
     purpose: Purpose,
@@ -208,6 +218,7 @@ pub(crate) fn compute_metered(
             &memory,
             semantics,
         );
+        adapt_to(&mut machine, program, worker);
         let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
         let called = call_isolated(&mut machine, &Value::of(function), &arguments);
         let value = called.and_then(|value| machine.freeze(&value, purpose));
@@ -230,6 +241,7 @@ pub(crate) fn initial_state(
     };
     compute(
         program,
+        worker,
         function,
         &[],
         Purpose::State,

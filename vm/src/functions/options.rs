@@ -36,10 +36,9 @@ impl Program {
         semantics: Semantics,
         instructions: &mut u64,
     ) -> Result<String, ScriptError> {
-        let function = self
-            .worker(worker)
-            .and_then(|definition| definition.options.key.as_ref());
-        let Some(function) = function else {
+        let definition = self.worker(worker);
+        let function = definition.and_then(|it| it.options.key.as_ref());
+        let Some((definition, function)) = definition.zip(function) else {
             return Err(ScriptError::new(
                 codes::NO_KEY,
                 format!("the worker `{worker}` has no `key`"),
@@ -48,6 +47,7 @@ impl Program {
         let arguments = &[message.to_plain()];
         let key = super::compute_metered(
             self,
+            definition,
             function,
             arguments,
             Purpose::Capture,
@@ -78,6 +78,7 @@ impl Program {
         };
         let result = compute(
             self,
+            definition,
             function,
             &[error.to_value()],
             Purpose::Capture,

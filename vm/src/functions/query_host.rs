@@ -42,6 +42,7 @@ pub struct QueryContext<'a> {
 }
 
 pub(crate) struct QueryHost<'a> {
+    pub(crate) worker: &'a crate::program::WorkerDefinition,
     pub(crate) address: &'a Address,
     pub(crate) context: &'a QueryContext<'a>,
 }
@@ -70,6 +71,7 @@ impl QueryHost<'_> {
         let result = {
             let mut machine =
                 Machine::with(code.built_ins(), code, self, limits, &memory, semantics);
+            super::adapt_to(&mut machine, program, self.worker);
             let result = evaluate(&mut machine, query);
             let result = result.and_then(|value| self.copy(&mut machine, &value));
             *instructions += machine.cost();
@@ -83,7 +85,9 @@ impl QueryHost<'_> {
         match (self.context.reader, value) {
             (QueryReader::Client, Value::Undefined) => Ok(Data::Null),
             (QueryReader::Watcher | QueryReader::Worker, Value::Undefined) => Ok(Data::Undefined),
-            (QueryReader::Worker, value) if machine.is_standard() => copy_value(machine, value),
+            (QueryReader::Worker, value) if machine.is_standard() && !machine.state.is_in_tree => {
+                copy_value(machine, value)
+            }
             _ => machine.freeze(value, Purpose::Message),
         }
     }

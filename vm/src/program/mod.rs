@@ -16,6 +16,7 @@ use crate::commands::instruction::{
     BlockIndex, ClassOptions, Handle, Instruction, Operand, WorkerIndex,
 };
 use crate::commands::options::WorkerOptions;
+use crate::commands::rules::TreeRules;
 use crate::commands::verify;
 use bytes::Bytes;
 use js::bytecode::Code;
@@ -25,6 +26,7 @@ use js::data::Data;
 use js::edition::Edition;
 use js::limits::{Limit, Limits};
 use js::machine::memory::MemoryPool;
+use js::semantics::Semantics;
 use js::source::{Source, Sources, Span};
 
 /// The format version, which is the first byte of an encoded program.
@@ -266,13 +268,32 @@ impl Program {
 
     /// Returns whether one of the program's workers is a workflow: a run that only a start begins, and that ends.
     pub fn is_workflow(&self, worker: &WorkerDefinition) -> bool {
-        self.edition().has_workflows() && !worker.options.daemon
+        self.edition().has_workflows() && !worker.options.daemon && !worker.is_tree()
     }
 
     /// Returns the program's edition. Editions do not affect restricted programs, which all have the first.
     pub fn edition(&self) -> Edition {
         let standard = self.content.code.standard.as_ref();
         standard.map_or(Edition::First, |standard| standard.edition)
+    }
+
+    /// Returns the edition that one worker follows.
+    pub fn edition_of(&self, worker: &str) -> Edition {
+        match self.worker(worker) {
+            Some(worker) if worker.is_tree() => self.edition().of_trees(),
+            _ => self.edition(),
+        }
+    }
+
+    /// Returns whether the program has the runtime of workflows and also a command tree, which needs semantics version 8.
+    pub fn is_mixed(&self) -> bool {
+        self.edition().has_workflows() && self.workers().any(WorkerDefinition::is_tree)
+    }
+
+    /// Returns whether the program is deployed as one of workflows and actors, and not only of command trees.
+    pub fn has_workflows(&self) -> bool {
+        self.edition().has_workflows()
+            && (!self.is_mixed() || self.workers().any(WorkerDefinition::is_async))
     }
 
     /// Returns the program's hash.
@@ -480,6 +501,16 @@ impl WorkerDefinition {
     pub fn is_async(&self) -> bool {
         let mut instructions = self.code.instructions.iter();
         instructions.any(|instruction| matches!(instruction, Instruction::RunTasks { .. }))
+    }
+
+    /// Returns whether the worker is a command tree, and not a reactive function.
+    pub fn is_tree(&self) -> bool {
+        !self.options.reactive && !self.is_async()
+    }
+
+    /// Returns the rules that a command tree or reactive function follows, unless an earlier release has compiled it.
+    pub fn tree_rules(&self, semantics: Semantics) -> Option<&TreeRules> {
+        (self.layout.rules.as_ref()).filter(|_| semantics.follows_tree_rules())
     }
 
     /// Returns whether its runs wait for a slot under the option `limit`.

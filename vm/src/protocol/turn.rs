@@ -368,6 +368,8 @@ pub enum Note {
     AtUpgrade,
     /// The steps that are being retried have changed. These are the errors of the latest ones.
     Retrying(Vec<ScriptError>),
+    /// No wait of the tree accepts the message, so the host must make it a dead letter.
+    Unaccepted,
 }
 
 /// The resources that a turn used.

@@ -29,7 +29,8 @@ impl Program {
 
     /// Returns whether a text that the program forwards can select a secret through a guessable placeholder.
     pub fn accepts_guessable_placeholders(&self) -> bool {
-        !self.has_setting(r#""canRecall":true"#)
+        let has_rules = self.workers().all(|it| it.layout.rules.is_some());
+        !has_rules && !self.has_setting(r#""canRecall":true"#)
     }
 
     fn has_setting(&self, setting: &str) -> bool {

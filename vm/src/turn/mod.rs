@@ -20,7 +20,6 @@ use js::legacy_messages::Corruption;
 
 pub use crate::functions::{Labels, RUN_STAGE_NAMES};
 pub use crate::protocol::{Command, Effect, Input, Note, Notes, Outcome, Turn, TurnContext, Used};
-pub use crate::tasks::turn::tree_command_message;
 pub use spans::turn_with_spans;
 pub use trace::{TracedTurn, turn_stepped, turn_traced};
 
@@ -75,8 +74,7 @@ fn turn_by(
             run_all,
         );
     }
-    // The only command trees of edition 3 are reactive functions.
-    let input = if program.edition().has_workflows() {
+    let input = if definition.options.reactive && program.edition().has_workflows() {
         input
     } else {
         input.without_tags()

@@ -19,7 +19,8 @@ impl Worker {
         semantics: Semantics,
         instructions: &mut u64,
     ) -> Option<(Labels, Option<ScriptError>)> {
-        let function = program.definition(self.core.definition)?.labels()?;
+        let worker = program.definition(self.core.definition)?;
+        let function = worker.labels()?;
         if self.is_deleted() {
             return Some((Labels::new(), None));
         }
@@ -30,6 +31,7 @@ impl Worker {
             semantics,
         };
         let host = QueryHost {
+            worker,
             address: &self.core.identity.address,
             context: &context,
         };

@@ -9,4 +9,5 @@ mod snapshots;
 mod spans;
 mod stored;
 mod stored_runs;
+mod tree_forms;
 mod workflow_options;

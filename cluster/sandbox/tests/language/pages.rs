@@ -144,7 +144,6 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("E0314", "a shard queues such messages"),
     ("E0315", "only a stored worker can be damaged"),
     ("E0319", "cases do not print labels"),
-    ("E0330", "cases have no services"),
     (
         "E0352",
         "needs a second script; covered by the restart tests",

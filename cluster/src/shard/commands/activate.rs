@@ -108,8 +108,9 @@ fn can_hold(workers: &mut Workers, name: &Address) -> Result<bool, ShardError> {
         return Ok(false);
     }
     let serving = workers.routing.serving(name)?;
-    Ok(serving
-        .is_some_and(|(_, program, facts)| program.edition().has_workflows() && !facts.workflow))
+    Ok(serving.is_some_and(|(_, program, facts)| {
+        program.edition_of(name.name()).has_workflows() && !facts.workflow
+    }))
 }
 
 /// Routes the messages again that have waited for a service of this name.

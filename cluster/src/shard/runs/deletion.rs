@@ -51,11 +51,16 @@ impl Records {
 impl Routing {
     /// Returns whether a message that an instance has sent to itself is from `runtime/api/schedules.ts`. A retried dead
     /// letter is not.
-    fn is_from_schedule(&mut self, body: &Body, program: ProgramId) -> Result<bool, ShardError> {
+    fn is_from_schedule(
+        &mut self,
+        body: &Body,
+        program: ProgramId,
+        worker: &str,
+    ) -> Result<bool, ShardError> {
         if !self.records.semantics.deletes_actors()
             || !self
                 .program(program)?
-                .is_some_and(|it| it.edition().has_workflows())
+                .is_some_and(|it| it.edition_of(worker).has_workflows())
         {
             return Ok(false);
         }
@@ -72,7 +77,7 @@ impl Routing {
         program: ProgramId,
     ) -> Result<bool, ShardError> {
         let is_due_time = message.from.as_ref() == Some(&message.to)
-            && self.is_from_schedule(&message.body, program)?;
+            && self.is_from_schedule(&message.body, program, message.to.name())?;
         if is_due_time {
             self.records.note_message(message, MessageFate::Withdrawn);
         }
@@ -86,7 +91,7 @@ impl Routing {
         body: &mut Body,
     ) -> Result<(), ShardError> {
         if let Some(first) = body.cause()
-            && self.is_from_schedule(body, record.program)?
+            && self.is_from_schedule(body, record.program, &record.worker)?
         {
             let round = self.records.hold_round(Work::Run(&record.address))?;
             body.set_cause(in_round(first, round));

@@ -115,7 +115,7 @@ impl Routing {
             return Ok(false);
         }
         let serving = self.serving(to)?;
-        Ok(serving.is_some_and(|(_, program, _)| program.edition().records_steps()))
+        Ok(serving.is_some_and(|(_, program, _)| program.edition_of(to.name()).records_steps()))
     }
 
     /// Ends the round of an instance that is being removed, if another run could have the same cause.

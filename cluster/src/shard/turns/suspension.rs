@@ -107,7 +107,7 @@ impl Workers {
         let has_steps = self
             .routing
             .program_of(&instance)?
-            .edition()
+            .edition_of(&instance.record.worker)
             .records_steps();
         let decision = match self.routing.records.kept_input(&instance.record)? {
             Some(KeptInput::Refusal) => Body::from_data(vm::Data::text(vm::reserved::REVIVED)),
@@ -184,7 +184,7 @@ impl Routing {
             || instance.record.holds_inputs()
                 && self
                     .program_of(instance)?
-                    .edition()
+                    .edition_of(&instance.record.worker)
                     .awaits_calls_before_undos();
         let record = &mut *instance.record;
         record.is_paused = false;

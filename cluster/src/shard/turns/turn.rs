@@ -194,6 +194,9 @@ impl Workers {
         // It may add lines to the history record.
         let must_undo = records.prepare_end(&instance, trigger, &mut ran, survives)?;
         self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
+        if ran.remarks.is_unaccepted {
+            self.routing.records.reject_unaccepted(&instance, trigger)?;
+        }
         // A withdrawal must follow the request that it withdraws, which this turn may have sent.
         self.routing.send_withdrawals(&instance.record, abandoned)?;
         if must_undo && let End::Trapped(thrown) = ran.end {
@@ -343,7 +346,8 @@ impl Records {
         if self.observed {
             let is_message = matches!(trigger.input, TurnInput::Message { .. });
             self.actions.push(Action::Turn(TurnEvent {
-                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
+                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_))
+                    || ran.remarks.is_unaccepted,
                 instance: record.address.clone(),
                 run: record.run,
                 step: record.step,

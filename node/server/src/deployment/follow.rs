@@ -376,8 +376,10 @@ impl Deployment {
             return Ok(Some(current));
         }
         if follower.is_actor() {
-            self.offer_upgrade(follower, |old| old.edition().has_workflows())
-                .await?;
+            self.offer_upgrade(follower, |old| {
+                old.edition_of(follower.name.name()).has_workflows()
+            })
+            .await?;
         } else if each.is_loop {
             self.offer_upgrade(follower, calls_upgrade).await?;
         }

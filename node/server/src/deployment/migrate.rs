@@ -148,8 +148,10 @@ impl Follower {
 }
 
 pub(super) fn defines_actor(program: &Program, worker: &str) -> bool {
-    let worker = program.worker(worker);
-    program.edition().has_workflows() && worker.is_some_and(|it| !program.is_workflow(it))
+    program.edition_of(worker).has_workflows()
+        && program
+            .worker(worker)
+            .is_some_and(|it| !program.is_workflow(it))
 }
 
 /// A group of instances that wait at the same line.
@@ -302,7 +304,7 @@ impl Deployment {
     pub(super) async fn offer_upgrade(
         &self,
         follower: &Follower,
-        is_wanted: fn(&Program) -> bool,
+        is_wanted: impl Fn(&Program) -> bool,
     ) -> Result<(), GatewayError> {
         let options = MigrationOptions::default();
         let mut plans = Vec::new();

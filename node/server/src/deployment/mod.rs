@@ -155,10 +155,17 @@ impl Deployment {
         Ok(programs)
     }
 
-    /// Checks that this node accepts the options of the programs.
-    fn check_budgets(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
+    /// Checks that every node can run the programs, and that this one accepts their options.
+    fn check_supported(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
         let gateway = &self.gateway;
         for Deployed { file, program, .. } in programs {
+            // A node of the last release would accept the program, and take its trees for workflows.
+            if program.is_mixed() && !gateway.supports(vm::Semantics::runs_mixed_programs) {
+                let subject = format!(
+                    "`{file}` has a command tree beside workflows, actors or standard JavaScript, which"
+                );
+                return Err(gateway.needs_upgrade(&subject));
+            }
             let budget = program
                 .workers()
                 .filter_map(vm::WorkerDefinition::budget)

@@ -137,9 +137,7 @@ impl Deployment {
         namespace: &Namespace,
         new: &Deployed,
     ) -> Result<bool, GatewayError> {
-        if !new.program.edition().has_workflows()
-            || !self.gateway.supports(Semantics::numbers_releases)
-        {
+        if !new.program.has_workflows() || !self.gateway.supports(Semantics::numbers_releases) {
             return Ok(false);
         }
         let reads = new.names().into_iter().map(|name| async move {

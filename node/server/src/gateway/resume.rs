@@ -200,7 +200,7 @@ impl Gateway {
         }
         // A suspended method cannot finish in the old code. A step that records its requests stops before a changed resend.
         let accepted = AcceptedRisks {
-            keys: workers::records_steps(&old),
+            keys: workers::records_steps(&old, &view.worker),
             ..AcceptedRisks::default()
         };
         let planned = self

@@ -5,12 +5,12 @@ use vm::{Program, WorkerDefinition};
 
 /// Returns whether a worker is an async function or a class of `act`, whose scheduler infers its idempotency keys.
 pub(crate) fn is_async_act(program: &Program, worker: &WorkerDefinition) -> bool {
-    worker.is_async() && !records_steps(program)
+    worker.is_async() && !records_steps(program, &worker.name)
 }
 
-/// Returns whether the steps of a program record their requests and answers.
-pub(crate) fn records_steps(program: &Program) -> bool {
-    program.edition().records_steps()
+/// Returns whether the steps of a worker record their requests and answers.
+pub(crate) fn records_steps(program: &Program, worker: &str) -> bool {
+    program.edition_of(worker).records_steps()
 }
 
 pub(crate) fn model(program: &Program, worker: &WorkerDefinition) -> WorkerModel {

@@ -37,7 +37,7 @@ pub(in crate::commands) fn run(arguments: &RunArguments) -> anyhow::Result<ExitC
             return Ok(ExitCode::from(USAGE));
         }
     };
-    match prepare(arguments, compiled.program.edition()) {
+    match prepare(arguments, &compiled.program) {
         Ok((options, messages)) => execute(&compiled, options, &messages),
         Err(error) => usage(&error),
     }
@@ -187,12 +187,17 @@ fn note_keys(program: &vm::Program, root: &sandbox::Address, messages: &[TimedMe
 
 fn prepare(
     arguments: &RunArguments,
-    edition: vm::Edition,
+    program: &vm::Program,
 ) -> anyhow::Result<(RunOptions, Vec<TimedMessage>)> {
     let limits = Limits::default();
     let config = match &arguments.config {
         Some(text) => {
-            let parse = if edition.has_workflows() {
+            // An unknown worker is reported when the run is created.
+            let worker = sandbox::run::named_worker(program, arguments.worker.as_deref());
+            let parse = if program
+                .edition_of(&worker.unwrap_or_default())
+                .has_workflows()
+            {
                 vm::Data::from_plain_json
             } else {
                 vm::Data::from_exact_json

@@ -93,19 +93,20 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Rejects locale arguments, which would have no effect.
+    /// Rejects the methods whose result depends on a locale, because a restricted program has none.
     fn reject_locale(&mut self, call: &CallExpression<'a>) {
         let Expression::StaticMemberExpression(member) = &call.callee else {
             return;
         };
-        let plain_arguments = match member.property.name.as_str() {
-            "localeCompare" => 1,
-            "toLocaleString" | "toLocaleDateString" | "toLocaleTimeString"
-            | "toLocaleLowerCase" | "toLocaleUpperCase" => 0,
-            _ => return,
+        let has_locale = match member.property.name.as_str() {
+            "localeCompare" | "toLocaleString" | "toLocaleDateString" | "toLocaleTimeString" => {
+                true
+            }
+            "toLocaleLowerCase" | "toLocaleUpperCase" => !call.arguments.is_empty(),
+            _ => false,
         };
-        if let Some(locale) = call.arguments.get(plain_arguments) {
-            self.reject(Construct::Locale, locale.span());
+        if has_locale {
+            self.reject(Construct::Locale, member.property.span);
         }
     }
 

@@ -104,8 +104,8 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
     (
         Construct::Locale,
-        "locale arguments",
-        "omit the locale to get the same result on every node, or write your own formatting function",
+        "methods with a locale",
+        "write your own formatting function",
     ),
 ];
 

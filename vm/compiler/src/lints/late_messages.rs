@@ -5,7 +5,7 @@ use vm::data::Data;
 use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 
-use super::early_messages::{LaterWaits, accepted_kinds};
+use super::later_waits::{LaterWaits, accepted_kinds};
 use super::message_kinds::MessageKind;
 use super::unreachable::diverges;
 use super::walk::{all, children, ends_run};
@@ -104,7 +104,7 @@ fn blocking_message(trees: &Trees<'_>, worker: &Worker<'_>, wait: &WaitFor) -> O
         !matches!(result, Operand::Value(Data::Undefined))
     });
     let own = accepted_kinds(trees, wait).filter(|_| has_result)?;
-    let mut later = LaterWaits::new(trees, worker, true);
+    let mut later = LaterWaits::new(trees, worker);
     later.follow(worker.tree);
     let mut kinds = later.kinds.iter();
     let late = kinds.find(|kind| own.iter().all(|own| own.differs(kind)));

@@ -16,6 +16,7 @@ mod options;
 mod pruning;
 mod randomness;
 mod runtime_functions;
+mod secrets;
 mod spans;
 mod tables;
 mod timers;
@@ -26,6 +27,7 @@ use std::collections::BTreeMap;
 
 use vm::bytecode::standard::FileOrigin;
 use vm::codes;
+use vm::commands::rules::TreeRules;
 use vm::data::Data;
 use vm::data::value::Value;
 use vm::error::{Trap, TrapData, TrapKind};
@@ -333,6 +335,7 @@ fn evaluate<'p>(
     memory: &'p Memory,
 ) -> Result<Built, BuildErrors> {
     let mut machine = Machine::new(&module.code, stage, &limits.run, memory);
+    machine.state.parses_all_dates = true;
     let expanded = expand_all(&mut machine, module, stage, limits);
     let (specs, trees) = expanded.map_err(|last| stage.errors.take().and(*last))?;
     let mut errors = stage.errors.take();
@@ -349,8 +352,11 @@ fn evaluate<'p>(
         return Err(errors);
     }
     let mut workers = Vec::with_capacity(specs.len());
+    let has_trees = specs.iter().any(|spec| spec.tasks.is_none());
+    let rules = has_trees.then(|| secrets::of_program(graph, stage.sources));
     for (spec, tree) in specs.into_iter().zip(&trees) {
-        match define(stage, spec, tree, &functions) {
+        let rules = rules.clone().filter(|_| spec.tasks.is_none());
+        match define(stage, spec, tree, &functions, rules) {
             Ok(worker) => workers.push(worker),
             Err(error) => errors.add(*error),
         }
@@ -503,9 +509,16 @@ fn define<'p>(
     spec: WorkerSpec,
     tree: &Command,
     functions: &[Data],
+    rules: Option<TreeRules>,
 ) -> Result<WorkerDefinition, Box<Diagnostic>> {
-    let code = lower((tree, &spec.prologue), functions, spec.span);
-    let code = code.map_err(|error| Box::new(lowering_diagnostic(stage, &error)))?;
+    let lowered = lower((tree, &spec.prologue), functions, spec.span);
+    let lowered = lowered.map_err(|error| Box::new(lowering_diagnostic(stage, &error)))?;
+    let mut code = lowered.code;
+    if let Some(mut rules) = rules {
+        rules.discarding_waits = lowered.discarding_waits;
+        secrets::add_constants(&mut rules, &code);
+        rules.record_in(&mut code);
+    }
     let mut options = spec.options;
     options.key = spec
         .key

@@ -241,6 +241,8 @@ pub(crate) struct When {
     pub(crate) predicate: Operand,
     pub(crate) matched: Continuation,
     pub(crate) otherwise: Continuation,
+    /// Whether the script has a second branch or `others: "drop"`, so that another message needs no dead letter.
+    pub(crate) discards_others: bool,
 }
 
 /// A command whose failure is caught.

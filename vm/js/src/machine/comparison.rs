@@ -211,6 +211,10 @@ impl<'p> Machine<'p> {
             if left.depth > 0 && right.depth > 0 {
                 self.spend(u64::from(left.byte_count.min(right.byte_count)) / 16)?;
             }
+        } else if let (Value::Node(left), Value::Node(right)) = (*left, *right)
+            && self.state.compares_contents
+        {
+            return Ok(left == right || self.has_same_content(left, right)?);
         }
         Ok(strict_equal(left, right))
     }

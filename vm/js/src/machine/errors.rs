@@ -137,6 +137,10 @@ impl<'p> Machine<'p> {
                 if let Some(code) = data.code {
                     error.code = code.code.into();
                 }
+                let thrown = self.thrown;
+                if self.is_restricted_error(&thrown) {
+                    error.value = self.freeze(&thrown, Purpose::State).ok();
+                }
                 if error.stack.is_empty() {
                     error.stack = stack;
                 }

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 
+use super::tree_commands::{has_no_tree_functions, refusal};
 use super::{Changes, Scheduler, Setting};
 use crate::functions::RunHost;
 use js::codes;
@@ -62,6 +63,9 @@ impl<'p> Host<'p> for TaskHost<'_> {
         let first = arguments.first().copied().unwrap_or(Value::Undefined);
         let text = name.as_ascii().unwrap_or_default();
         match text {
+            "attempt" | "kill" | "reply" | "sender" if has_no_tree_functions(&self.setting) => {
+                return Err(refusal(&self.setting, text));
+            }
             "worker" | "stateOf" => return self.run.api(machine, name, arguments),
             "sender" => return super::messages::sender(machine, &first),
             "saga" | "step" | "attempt" | "race" | "forEach" => {
@@ -259,31 +263,7 @@ impl<'p> Scheduler<'_, 'p> {
                 Ok(Value::Undefined)
             }
             _ => (self.operation(name, arguments))
-                .unwrap_or_else(|| Err(Trap::fatal(codes::STAGE, tree_command_message(name)))),
+                .unwrap_or_else(|| Err(refusal(self.setting, name))),
         }
     }
-}
-
-/// Returns the error for a function of the script API that async code cannot call: the problem and, after a
-/// semicolon, the replacement if there is one.
-pub fn tree_command_message(name: &str) -> String {
-    let replacement = match name {
-        "delay" => "`await sleep(time)`",
-        "waitFor" | "when" => "`await receive(predicate)`",
-        "whileLoop" => "a `while` or `for` loop",
-        "whenState" => "an `if` statement",
-        "withState" | "modifyState" | "readState" | "computeState" => {
-            "variables, or `state(object)`"
-        }
-        "parallel" => "`Promise.all`",
-        "compensate" => "`saga(async undo => …)`",
-        "act" | "reactive" => {
-            return format!("`{name}` can be called only at the top level of a script");
-        }
-        "effect" | "clock" => return format!("`{name}` can be used only in a reactive function"),
-        _ => "ordinary statements",
-    };
-    format!(
-        "`{name}` is a command of a tree and cannot be used in an async worker; use {replacement}"
-    )
 }

@@ -35,6 +35,7 @@ mod streams;
 mod timeouts;
 mod timers;
 mod tracer;
+mod tree_commands;
 mod tries;
 mod turn_budget;
 mod values;
@@ -42,8 +43,6 @@ mod waits;
 mod workflows;
 
 pub(super) use handlers::RUN;
-
-pub use host::tree_command_message;
 
 use std::cell::RefCell;
 use std::mem;

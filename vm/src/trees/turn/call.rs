@@ -26,6 +26,7 @@ impl Run<'_> {
         let value = self.evaluate(message)?;
         let explicit = self.explicit_key(message)?;
         let message = self.normalise(&value)?;
+        let message = self.with_own_secrets(&to, message)?;
         let timeout_ms = self.timeout_ms(timeout)?;
         let number = self.number_of_call(timeout, retry);
         let terms = self.request_options(&to, &message, explicit, (timeout_ms, retry));
@@ -110,6 +111,7 @@ impl Run<'_> {
             }
             _ => return Err(self.no_sender()),
         };
+        let message = self.with_own_secrets(&to, message)?;
         self.count_send()?;
         self.effects.push(Effect::Send {
             to,

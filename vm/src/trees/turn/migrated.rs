@@ -74,6 +74,7 @@ impl Run<'_> {
         let arguments = [old, Data::Number(f64::from(version))];
         let value = compute(
             self.program,
+            self.definition,
             function,
             &arguments,
             Purpose::State,

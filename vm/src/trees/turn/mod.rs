@@ -26,9 +26,11 @@ mod reports;
 mod requests;
 mod retry;
 mod saga;
+mod secrets;
 mod send;
 mod spawn;
 mod state;
+mod unmatched;
 mod value;
 mod wait;
 
@@ -192,7 +194,7 @@ impl<'a> Run<'a> {
             input: context.input,
             semantics: context.semantics,
             step_ids: &tree.step_ids,
-            functions: Functions::new(program, host, context, memory),
+            functions: Functions::new(program, definition, host, context, memory),
             next,
             current: 0,
             effects: Vec::new(),

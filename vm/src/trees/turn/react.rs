@@ -190,9 +190,11 @@ impl<'a> Run<'a> {
             Source::Clock { period_ms } => self.set_clock(&mut dependency, period_ms),
             Source::Effect { service, request } => {
                 let run = self.identity.run;
+                let to = Target::Address(service);
+                let message = self.with_own_secrets(&to, request)?;
                 self.effects.push(Effect::Send {
-                    to: Target::Address(service),
-                    message: request,
+                    to,
+                    message,
                     intent: Intent::Call(CallId { run, number: watch }),
                 });
             }

@@ -23,6 +23,7 @@ impl<'a> Run<'a> {
         let value = self.evaluate(message)?;
         let explicit = self.explicit_key(message)?;
         let message = self.normalise(&value)?;
+        let message = self.with_own_secrets(&to, message)?;
         self.count_send()?;
         let key = self.step_key(&to, &message, explicit);
         // An earlier run may have used the same explicit key.

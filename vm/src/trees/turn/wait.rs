@@ -1,8 +1,8 @@
 //! `waitFor` and `when`, which wait for a message.
 //!
 //! A message is offered to the branches in order, and the first whose predicate matches accepts it. If none does, it
-//! stays in the mailbox as long as some branch is waiting for something else or defers other messages. Otherwise it is
-//! dropped and noted in history.
+//! stays in the mailbox as long as some branch is waiting for something else or defers other messages. Otherwise
+//! `unmatched` decides, or a stored tree drops it.
 
 use smallvec::SmallVec;
 
@@ -29,13 +29,16 @@ fn listens(branch: &Branch) -> bool {
 fn may_listen_later(code: &ControlCode, branch: &Branch) -> bool {
     match branch.wait {
         Wait::Time { .. } | Wait::Reply { .. } | Wait::Value { .. } => true,
-        Wait::Message { .. } => {
-            let before = (branch.instruction as usize).checked_sub(1);
-            let before = before.and_then(|at| code.instructions.get(at));
-            matches!(before, Some(Instruction::AwaitKeeps))
-        }
+        Wait::Message { .. } => keeps_others(code, branch),
         _ => !branch.cancelled.is_empty(),
     }
+}
+
+/// Returns whether a branch is at a wait with `others: "keep"`.
+fn keeps_others(code: &ControlCode, branch: &Branch) -> bool {
+    let before = (branch.instruction as usize).checked_sub(1);
+    let before = before.and_then(|at| code.instructions.get(at));
+    listens(branch) && matches!(before, Some(Instruction::AwaitKeeps))
 }
 
 /// Returns whether the messages left in the mailbox must be offered to the run again after a turn. They must if a
@@ -113,16 +116,22 @@ impl Run<'_> {
             return Err(ScriptError::not_listening(self.semantics));
         }
         let code = &self.definition.code;
-        if !self
-            .next
-            .branches
-            .iter()
-            .any(|branch| may_listen_later(code, branch))
-        {
-            self.notes.push(Note::Dropped);
-            return Ok(None);
-        }
-        Ok(Some(End::Deferred))
+        let branches = &self.next.branches;
+        let is_busy = branches.iter().any(|it| may_listen_later(code, it));
+        let note = match self.definition.tree_rules(self.semantics) {
+            _ if branches.iter().any(|it| keeps_others(code, it)) => None,
+            Some(rules) => {
+                let waiting = branches.iter().filter(|it| listens(it));
+                let waits: Vec<u32> = waiting.map(|it| it.instruction).collect();
+                self.fate_of_unmatched(rules, &waits, is_busy, &body)
+            }
+            None => (!is_busy).then_some(Note::Dropped),
+        };
+        let Some(note) = note else {
+            return Ok(Some(End::Deferred));
+        };
+        self.notes.push(note);
+        Ok(None)
     }
 
     /// Overwrites the received message that `handle` refers to with the message that `by` refers to.
@@ -156,14 +165,24 @@ impl Run<'_> {
         self.functions
             .charge_instruction()
             .map_err(|error| self.at_command(error))?;
-        Ok(if self.matches(*predicate, body)? {
-            Some(*block)
-        } else {
-            *otherwise
-        })
+        if self.matches(*predicate, body)? {
+            return Ok(Some(*block));
+        }
+        // A `when` without a second branch also consumes the message, but nothing has seen it.
+        let rules = definition.tree_rules(self.semantics);
+        if otherwise.is_some()
+            && rules.is_some_and(|it| !it.discarding_waits.contains(&(at as u32)))
+        {
+            self.notes.push(Note::Unaccepted);
+        }
+        Ok(*otherwise)
     }
 
-    fn matches(&mut self, predicate: OperandIndex, body: &Data) -> Result<bool, ScriptError> {
+    pub(super) fn matches(
+        &mut self,
+        predicate: OperandIndex,
+        body: &Data,
+    ) -> Result<bool, ScriptError> {
         let function = self.function(predicate, "the predicate of a wait")?;
         let matched = self.call(&function, &[self.functions.value(body.clone())])?;
         Ok(is_truthy(&matched))

@@ -97,6 +97,29 @@ impl Records {
         }
     }
 
+    /// Turns a message that no wait of a tree accepts into a dead letter. Its caller fails even without a handler,
+    /// because a retry of the letter would be rejected again.
+    pub(in crate::shard) fn reject_unaccepted(
+        &mut self,
+        instance: &Instance,
+        trigger: &TurnTrigger,
+    ) -> Result<(), ShardError> {
+        let record = &instance.record;
+        let message = format!("no `waitFor` of {} accepts the message", record.address);
+        let error: Thrown = Failure::new(codes::UNACCEPTED, message).into();
+        if let TurnInput::Message {
+            from: Some(from),
+            call: Some(call),
+            ..
+        } = &trigger.input
+            && !call.handles_errors()
+        {
+            let by = (&record.address, &trigger.stamp, trigger.hops + 1);
+            self.fail_call((*call, from.clone()), by, &error);
+        }
+        self.reject_input(instance, trigger, &error)
+    }
+
     /// Queues an error reply. `by` is the callee, the cause, and the length of the message chain.
     fn fail_call(&mut self, held_call: HeldCall, by: (&Address, &Stamp, u32), error: &Thrown) {
         let ((call, to), (from, cause, hops)) = (held_call, by);

@@ -9,8 +9,8 @@ use crate::gateway::GatewayError;
 use crate::gateway::queries::migration_check::MigrationTarget;
 
 fn has_queue(program: &Program, worker: &str) -> bool {
-    let worker = program.worker(worker);
-    program.edition().has_workflows() && worker.is_some_and(|it| it.has_limit())
+    program.edition_of(worker).has_workflows()
+        && program.worker(worker).is_some_and(|it| it.has_limit())
 }
 
 impl Deployment {

@@ -284,7 +284,7 @@ impl Deployment {
             self.gateway.await_deployable().await?;
         }
         deploy.programs = self.compiled(scripts).await?;
-        self.check_budgets(&deploy.programs)?;
+        self.check_supported(&deploy.programs)?;
         deploy.preview_trees();
         Box::pin(self.check_replaced_keys(deploy, scripts)).await?;
         deploy.checked_at = self.await_earlier_rollouts(deploy).await;

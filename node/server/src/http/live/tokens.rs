@@ -119,7 +119,11 @@ async fn worker_with_guessable_placeholders(
         }
     }
     for (program, worker) in programs {
-        if (gateway.program(program, &worker).await?).accepts_guessable_placeholders() {
+        let program = gateway.program(program, &worker).await?;
+        // While an upgrade is held, a tree does not follow its rules yet.
+        let is_unguarded = !gateway.supports(Semantics::follows_tree_rules)
+            && program.workers().any(vm::WorkerDefinition::is_tree);
+        if is_unguarded || program.accepts_guessable_placeholders() {
             return Ok(Some(worker.name().to_owned()));
         }
     }

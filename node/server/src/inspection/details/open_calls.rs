@@ -168,7 +168,7 @@ impl Inspection {
         };
         // A step records its answer, so a mistake could not be corrected.
         if let CallAction::Answer(reply) = &action
-            && crate::stored::workers::records_steps(&program)
+            && crate::stored::workers::records_steps(&program, caller.name())
             && BuiltIn::of(service.name()) == Some(BuiltIn::Http)
             && !reply
                 .data()
@@ -254,7 +254,7 @@ impl Inspection {
             return Ok(false);
         };
         let program = self.gateway.program(view.program, instance).await?;
-        Ok(program.edition().has_workflows()
+        Ok(program.edition_of(&view.worker).has_workflows()
             && !run.is_workflow(&program)
             && !run.has_running_handler()
             && view.display_status() == DisplayStatus::Waiting

@@ -5,7 +5,8 @@
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{
-    Declaration, ExportDefaultDeclarationKind, Function, ModuleExportName, Program, Statement,
+    Declaration, ExportDefaultDeclarationKind, Expression, Function, ModuleExportName, Program,
+    Statement,
 };
 use oxc_semantic::SymbolFlags;
 use oxc_span::{GetSpan, Span};
@@ -16,7 +17,7 @@ use vm::source::diagnostic::Diagnostic;
 use super::super::exports::{Binding, ambiguous, kind_of};
 use super::super::modules::is_export;
 use super::super::uses::Uses;
-use super::super::{Compiler, Export, ExportKind};
+use super::super::{Compiler, Export, ExportKind, TreeScope};
 use super::FunctionSpec;
 use crate::modules::FileFormat;
 
@@ -213,6 +214,9 @@ impl<'a> Compiler<'a> {
         self.export_required();
         let exports_statements =
             self.is_entry() && !self.is_foreign() && !program.body.iter().any(is_export);
+        // A tree that is a statement stays a worker if an exported workflow is added to its file.
+        let exports_trees = self.is_entry() && self.file.tree_scope == TreeScope::OutsideAsyncCode;
+        let is_tree = |it: &Expression<'_>| matches!(it, Expression::CallExpression(call) if call.callee.is_specific_id("act"));
         for statement in program
             .body
             .iter()
@@ -220,7 +224,9 @@ impl<'a> Compiler<'a> {
         {
             self.begin_unit(statement.span(), "statement");
             match statement {
-                Statement::ExpressionStatement(inner) if exports_statements => {
+                Statement::ExpressionStatement(inner)
+                    if exports_statements || exports_trees && is_tree(&inner.expression) =>
+                {
                     let variable = self
                         .linker
                         .variable(0, &format!("(statement {})", self.linker.exported.len()));

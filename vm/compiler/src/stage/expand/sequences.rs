@@ -13,7 +13,7 @@ use vm::text::Text;
 
 use super::super::tables::{Action, Jump, Kind, OperandSpec, RefSpec, TimeoutSpec, WaitSpec};
 use super::{Expanded, Expander, handle_value};
-use crate::trees::{Command, CommandKind, Continuation, When};
+use crate::trees::{Command, CommandKind, Continuation, UnmatchedPolicy, When};
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn sequence(&mut self, body: &Value<'p>, span: Span) -> Expanded<CommandKind> {
@@ -165,6 +165,7 @@ impl<'p> Expander<'_, '_, 'p> {
             predicate,
             matched: self.received(Some(matched), span)?,
             otherwise: self.received(otherwise, span)?,
+            discards_others: otherwise.is_some() || self.others == UnmatchedPolicy::Drop,
         }))
     }
 

@@ -10,9 +10,17 @@ use vm::source::Span;
 use super::LowerError;
 use crate::trees::{FunctionId, Label};
 
+/// The instructions of a worker.
+pub(crate) struct Lowered {
+    pub(crate) code: ControlCode,
+    /// The positions of the waits that dispose of other messages on purpose.
+    pub(crate) discarding_waits: Vec<u32>,
+}
+
 pub(super) struct Assembler<'a> {
     functions: &'a [Data],
     pub(super) code: ControlCode,
+    pub(super) discarding_waits: Vec<u32>,
     /// Open blocks, outermost first, with the label of a sequence or loop.
     open: Vec<(BlockIndex, Option<Label>)>,
 }
@@ -23,6 +31,7 @@ impl<'a> Assembler<'a> {
         Assembler {
             functions,
             code: ControlCode::default(),
+            discarding_waits: Vec::new(),
             open: Vec::new(),
         }
     }
@@ -34,8 +43,11 @@ impl<'a> Assembler<'a> {
             .unwrap_or_default()
     }
 
-    pub(super) fn finish(self) -> ControlCode {
-        self.code
+    pub(super) fn finish(self) -> Lowered {
+        Lowered {
+            code: self.code,
+            discarding_waits: self.discarding_waits,
+        }
     }
 
     /// Returns the index of the next instruction.

@@ -14,13 +14,12 @@ mod simple;
 mod state;
 mod waits;
 
-use vm::commands::code::ControlCode;
 use vm::commands::instruction::{Handle, Instruction};
 use vm::data::Data;
 use vm::source::Span;
 
 use crate::trees::{Call, Command, CommandKind, Continuation, Label, Operand, Prologue};
-use assembler::Assembler;
+use assembler::{Assembler, Lowered};
 
 /// An error in a command tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -44,7 +43,7 @@ pub(crate) fn lower(
     (root, prologue): (&Command, &Prologue),
     functions: &[Data],
     span: Span,
-) -> Result<ControlCode, LowerError> {
+) -> Result<Lowered, LowerError> {
     let mut assembler = Assembler::new(functions);
     if let Some(unless) = prologue.unless {
         let predicate = assembler.operand(&Operand::Function(unless), span)?;

@@ -22,6 +22,9 @@ pub(super) fn wait_for(
         assembler.emit(Instruction::AwaitKeeps, span);
     }
     let at = assembler.here() as usize;
+    if wait.others == UnmatchedPolicy::Drop {
+        assembler.discarding_waits.push(at as u32);
+    }
     let flat = timeout_operand(assembler, timeout, span)?;
     let block = assembler.open(BlockKind::Message { handle }, None, span, |block| {
         Instruction::BlockEnterAwait {
@@ -163,6 +166,9 @@ pub(super) fn when(
     let (matched, otherwise) = (&when.matched, &when.otherwise);
     let predicate = assembler.operand(&when.predicate, span)?;
     let at = assembler.here() as usize;
+    if when.discards_others {
+        assembler.discarding_waits.push(at as u32);
+    }
     let first = assembler.open(
         BlockKind::Message {
             handle: matched.handle,

@@ -2,6 +2,7 @@
 //!
 //! `new Date()` and `Date.now()` return the time of the turn's input, and fail at the build stage.
 
+pub(super) mod english;
 pub(super) mod format;
 pub(super) mod getters;
 pub(super) mod parse;
@@ -93,7 +94,7 @@ fn new_date<'p>(
         [only] => match time_of(machine, only) {
             Some(time) => time,
             None => match machine.to_primitive(only, Preferred::Either)? {
-                Data::Text(text) => parse::parse(machine, &text)?,
+                Data::Text(text) => time_of_text(machine, &text)?,
                 primitive => {
                     let primitive = machine.value(primitive);
                     time_clip(machine.to_number(&primitive)?)
@@ -105,13 +106,22 @@ fn new_date<'p>(
     super::support::new_object(machine, ObjectKind::Date(time), PropertyTable::default())
 }
 
+/// Stored restricted programs know only the ISO format.
+fn time_of_text(machine: &mut Machine<'_>, text: &crate::text::Text) -> Result<f64, Trap> {
+    if machine.state.parses_all_dates {
+        english::parse(machine, text)
+    } else {
+        parse::parse(machine, text)
+    }
+}
+
 fn parse_text<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = machine.to_text(argument(arguments, 0))?;
-    parse::parse(machine, &text).map(Value::number)
+    time_of_text(machine, &text).map(Value::number)
 }
 
 pub(super) fn utc<'p>(

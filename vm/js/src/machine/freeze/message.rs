@@ -79,7 +79,8 @@ impl Machine<'_> {
             .keys()
             .find(|key| key.unit_at(0) == Some(u16::from(b'$')))
             .filter(|_| {
-                !(self.code.standard.as_ref()).is_some_and(|it| it.edition.has_workflows())
+                self.state.is_in_tree
+                    || !(self.code.standard.as_ref()).is_some_and(|it| it.edition.has_workflows())
             });
         match reserved.cloned() {
             Some(key) => {

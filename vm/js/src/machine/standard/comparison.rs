@@ -50,6 +50,9 @@ impl<'p> Machine<'p> {
             return Ok(left.is_nullish() && right.is_nullish());
         }
         if !left.is_primitive() && !right.is_primitive() {
+            if self.state.compares_contents {
+                return self.strict_equal_counted(&left, &right);
+            }
             return Ok(strict_equal(&left, &right));
         }
         let left = self.to_primitive_value(&left, Preferred::Either)?;
@@ -128,15 +131,21 @@ pub(in crate::machine) fn equal<'p>(
     comparison: Comparison,
     left: Value<'p>,
     right: Value<'p>,
+    by_content: bool,
 ) -> Option<bool> {
     match (left, right) {
         (Value::Number(left), Value::Number(right)) => Some(left.get() == right.get()),
-        _ => equal_other(comparison, left, right),
+        _ => equal_other(comparison, left, right, by_content),
     }
 }
 
 #[inline(never)]
-fn equal_other<'p>(comparison: Comparison, left: Value<'p>, right: Value<'p>) -> Option<bool> {
+fn equal_other<'p>(
+    comparison: Comparison,
+    left: Value<'p>,
+    right: Value<'p>,
+    by_content: bool,
+) -> Option<bool> {
     use Value::{Boolean, Node, Null, Number, Symbol, Text, Undefined};
     let is_strict = matches!(
         comparison,
@@ -152,6 +161,7 @@ fn equal_other<'p>(comparison: Comparison, left: Value<'p>, right: Value<'p>) ->
         (Text(left), Text(right)) => {
             (right.is_short() || right.len().min(left.len()) < FREE_UNITS).then(|| left == right)
         }
+        (Node(left), Node(right)) if by_content && left != right => None,
         (Node(left), Node(right)) | (Symbol(left), Symbol(right)) => Some(left == right),
         (Boolean(left), Boolean(right)) => Some(left == right),
         (Undefined, Undefined) | (Null, Null) => Some(true),
@@ -168,6 +178,7 @@ pub(in crate::machine) fn compare<'p>(
     comparison: Comparison,
     left: Value<'p>,
     right: Value<'p>,
+    by_content: bool,
 ) -> Option<bool> {
     use Comparison::{Equal, NotEqual, StrictEqual, StrictNotEqual};
     match (left, right, comparison) {
@@ -175,7 +186,7 @@ pub(in crate::machine) fn compare<'p>(
             Some(comparison.holds(left.get(), right.get()))
         }
         (_, _, StrictEqual | StrictNotEqual | Equal | NotEqual) => {
-            Some(equal_other(comparison, left, right)? != comparison.is_negated())
+            Some(equal_other(comparison, left, right, by_content)? != comparison.is_negated())
         }
         _ => None,
     }

@@ -106,7 +106,13 @@ impl<'p> Machine<'p> {
                 node.properties = self.table_from(object.properties(), false)?;
                 node
             }
-            Data::Error(error) => return self.error_from(error, is_frozen).map(Slot::Node),
+            Data::Error(error) => {
+                let id = self.error_from(error, is_frozen)?;
+                if is_frozen {
+                    self.record_content(id, data);
+                }
+                return Ok(Slot::Node(id));
+            }
             Data::Date(time) => {
                 of(Class::Date, Intrinsic::DatePrototype).with_slots([Slot::Number(*time)])
             }
@@ -134,7 +140,12 @@ impl<'p> Machine<'p> {
             scalar => return Ok(Value::of(scalar).into()),
         };
         node.set_flag(Flags::FROZEN, is_frozen);
-        self.allocate(node).map(Slot::Node)
+        let is_copy = is_frozen && node.class != Class::Frozen;
+        let id = self.allocate(node)?;
+        if is_copy {
+            self.record_content(id, data);
+        }
+        Ok(Slot::Node(id))
     }
 
     /// Returns the function that a worker definition refers to.
@@ -201,10 +212,15 @@ impl<'p> Machine<'p> {
         for (key, value) in pairs {
             self.spend(1)?;
             self.charge(48)?;
-            entries.insert(
-                self.node_from(key, is_frozen)?,
-                self.node_from(value, is_frozen)?,
-            );
+            let mut key = self.node_from(key, is_frozen)?;
+            if let Some(id) = key.as_node().filter(|_| self.state.compares_contents) {
+                // Two keys can have become equal by being frozen, and both entries must stay.
+                let shared = Slot::Node(self.key_by_content(id)?);
+                if entries.get(&shared).is_none() {
+                    key = shared;
+                }
+            }
+            entries.insert(key, self.node_from(value, is_frozen)?);
         }
         Ok(Payload::Entries(Box::new(entries)))
     }
@@ -245,6 +261,22 @@ impl<'p> Machine<'p> {
         Ok(Own::Data(self.load(&slot), Attributes::ENUMERABLE))
     }
 
+    /// The shortcut of `{ ...view }`. It makes new views of the parts, so it needs them to be compared by content.
+    pub(super) fn try_spread_view(&mut self, target: HeapId, view: HeapId) -> Result<bool, Trap> {
+        let Some(Data::Object(object)) = frozen_data(self.node(view)).cloned() else {
+            return Ok(false);
+        };
+        if !self.state.compares_contents || !self.node(target).properties.is_empty() {
+            return Ok(false);
+        }
+        let count = object.properties().len();
+        self.spend(count as u64)?;
+        self.charge(count * super::PROPERTY_BYTES)?;
+        let properties = self.table_from(object.properties(), true)?;
+        self.node_mut(target).properties = properties;
+        Ok(true)
+    }
+
     pub(super) fn frozen_keys(&mut self, view: HeapId) -> Result<Vec<Key>, Trap> {
         let keys: Vec<Key> = match frozen_data(self.node(view)) {
             Some(Data::Array(array)) => (0..array.items().len() as u64)
@@ -279,6 +311,10 @@ impl<'p> Machine<'p> {
             } else {
                 Ok(data)
             };
+        }
+        if is_message && self.is_restricted_error(&Value::Node(id)) {
+            let error = self.freeze(&Value::Node(id), Purpose::State)?;
+            return self.normalise(&error);
         }
         let convert = if is_message {
             self.get(id, "toJSON")?

@@ -32,18 +32,22 @@ fn format_frames(frames: &[StackFrame]) -> String {
     frames.iter().map(format).collect()
 }
 
+const fn prototype_of(kind: ErrorKind) -> Intrinsic {
+    match kind {
+        ErrorKind::Error => Intrinsic::ErrorPrototype,
+        ErrorKind::TypeError => Intrinsic::TypeErrorPrototype,
+        ErrorKind::RangeError => Intrinsic::RangeErrorPrototype,
+        ErrorKind::SyntaxError => Intrinsic::SyntaxErrorPrototype,
+        ErrorKind::ReferenceError => Intrinsic::ReferenceErrorPrototype,
+        ErrorKind::EvalError => Intrinsic::EvalErrorPrototype,
+        ErrorKind::UriError => Intrinsic::UriErrorPrototype,
+    }
+}
+
 impl<'p> Machine<'p> {
     /// Creates an error with a stack. It never fails; the next allocation notices an exceeded limit.
     pub fn new_error(&mut self, kind: ErrorKind, message: impl Into<Text>) -> HeapId {
-        let prototype = match kind {
-            ErrorKind::Error => Intrinsic::ErrorPrototype,
-            ErrorKind::TypeError => Intrinsic::TypeErrorPrototype,
-            ErrorKind::RangeError => Intrinsic::RangeErrorPrototype,
-            ErrorKind::SyntaxError => Intrinsic::SyntaxErrorPrototype,
-            ErrorKind::ReferenceError => Intrinsic::ReferenceErrorPrototype,
-            ErrorKind::EvalError => Intrinsic::EvalErrorPrototype,
-            ErrorKind::UriError => Intrinsic::UriErrorPrototype,
-        };
+        let prototype = prototype_of(kind);
         let mut node = HeapNode::new(Class::Error, Some(prototype.id()));
         node.properties.insert(
             &"message".into(),
@@ -53,6 +57,16 @@ impl<'p> Machine<'p> {
         let error = self.heap.nodes.add(node, false);
         self.capture_stack(error);
         error
+    }
+
+    /// Returns whether a command tree has an error that a restricted program could have too, and so must convert it in
+    /// the same way. An instance of a subclass keeps all its properties.
+    pub(in crate::machine) fn is_restricted_error(&self, value: &Value<'p>) -> bool {
+        let is_built_in = |id| {
+            let mut kinds = ErrorKind::ALL.into_iter();
+            kinds.any(|kind| self.node(id).prototype == Some(prototype_of(kind).id()))
+        };
+        self.state.is_in_tree && self.node_of(value, Class::Error).is_some_and(is_built_in)
     }
 
     /// Sets the `stack` property of an object that has an ordinary property table to the current stack.

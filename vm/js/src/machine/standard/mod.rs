@@ -10,6 +10,7 @@ mod bigints;
 mod bugs;
 mod calls;
 pub(super) mod comparison;
+mod contents;
 mod conversion;
 mod coroutines;
 mod data;
@@ -80,6 +81,12 @@ pub struct State<'p> {
     pub events: Vec<Event>,
     /// Whether the script's own functions must not modify module objects, as in a command tree.
     pub(crate) protects_modules: bool,
+    /// Whether frozen values are compared by content.
+    pub compares_contents: bool,
+    /// Whether a command tree is running in a program that has the runtime of workflows.
+    pub is_in_tree: bool,
+    /// Whether a restricted program accepts the same dates as a standard one.
+    pub parses_all_dates: bool,
     rare: Option<Box<Rare>>,
 }
 
@@ -98,6 +105,7 @@ struct Rare {
     statements: Vec<(u32, u32)>,
     /// The arrays that this turn has prepared for changes at their front.
     queues: BTreeSet<u32>,
+    contents: contents::Contents,
 }
 
 impl<'p> State<'p> {
@@ -115,6 +123,9 @@ impl<'p> State<'p> {
             jobs: VecDeque::new(),
             events: Vec::new(),
             protects_modules: false,
+            compares_contents: false,
+            is_in_tree: false,
+            parses_all_dates: false,
             rare: None,
         }
     }

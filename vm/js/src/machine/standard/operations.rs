@@ -255,6 +255,9 @@ impl<'p> Machine<'p> {
         if self.try_copy_properties(target, source, excluded) {
             return Ok(());
         }
+        if excluded.is_empty() && self.try_spread_view(target, source)? {
+            return Ok(());
+        }
         for key in self.own_keys(source)? {
             if !excluded.contains(&key) && self.is_enumerable(source, &key)? {
                 let value = self.get_by(source, &key)?;

@@ -52,14 +52,14 @@ macro_rules! execute_standard {
             GetGlobal { to, site, .. } => $w.set_some(to, $read.global(site!($machine, site))),
             TypeOf { to, from } => $w.set(to, comparison::type_name($w[from])),
             Not { to, from } => $w.set_known(to, usual_truth($w[from]), false),
-            Compare(how, to, a, b) => $w.set_known(to, comparison::compare(how, $w[a], $w[b]), true),
+            Compare(how, to, a, b) => $w.set_known(to, comparison::compare(how, $w[a], $w[b], $machine.state.compares_contents), true),
             EqualConstant(when, to, a, b) => $w.set_known(to, comparison::is_constant($w[a], $machine.code, b), when),
             PropertyEqual { when, to, object, site, constant, .. } =>
                 $w.set_known(to, $read.property_is($cursor.meter, $w[object], site!($machine, site), ($machine.code, constant)), when),
             InstanceOf { at, site, .. } =>
                 $w.set_known(at, $read.instance_of($cursor.meter, $w[at], $w[at + 1].as_node(), site!($machine, site)), true),
             JumpIf(when, a, to) => $cursor.jump_if(usual_truth($w[a]), when, to),
-            JumpEqual(when, how, a, b, to) => $cursor.jump_if(comparison::equal(how, $w[a], $w[b]), when, to),
+            JumpEqual(when, how, a, b, to) => $cursor.jump_if(comparison::equal(how, $w[a], $w[b], $machine.state.compares_contents), when, to),
             JumpEqualConstant(when, a, b, to) => $cursor.jump_if(comparison::is_constant($w[a], $machine.code, b), when, to),
             MovePair { to, from, second } => $w.set_declared(to, $w[from]) && $cursor.skip_if($w.set_declared(second.0, $w[second.1])),
             ToNumeric { at, .. } => $w.number(at).is_some() && $cursor.meter.try_add(NATIVE_INSTRUCTIONS as u32),

@@ -14,7 +14,7 @@ use crate::image::{Class, Entries, Flags, Intrinsic, Slot};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
-use storage::{find, insert, new_collection, remove, size, to_key};
+use storage::{find, insert, key_in, new_collection, remove, size, to_key};
 
 /// Implements a method of a collection with a function that receives the checked receiver.
 macro_rules! method {
@@ -146,7 +146,7 @@ fn new_key<'p>(
 }
 
 fn get<'p>(machine: &mut Machine<'p>, map: HeapId, arguments: &[Value<'p>]) -> Completion<'p> {
-    let key = to_key(machine, argument(arguments, 0))?;
+    let key = key_in(machine, map, argument(arguments, 0))?;
     Ok(find(machine, map, &key).map_or(Value::Undefined, |value| machine.load(value)))
 }
 
@@ -155,7 +155,7 @@ fn has<'p>(
     collection: HeapId,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
-    let key = to_key(machine, argument(arguments, 0))?;
+    let key = key_in(machine, collection, argument(arguments, 0))?;
     Ok(Value::boolean(find(machine, collection, &key).is_some()))
 }
 

@@ -1,6 +1,6 @@
 //! `union`, `intersection` and the other methods that combine a set with any object that has `size`, `has` and `keys`.
 
-use super::storage::{find, insert, new_collection, next_entry, remove, size, to_key};
+use super::storage::{find, insert, key_in, new_collection, next_entry, remove, size, to_key};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
@@ -99,7 +99,7 @@ fn add<'p>(machine: &mut Machine<'p>, set: HeapId, key: Value<'p>) -> Result<(),
 }
 
 fn contains<'p>(machine: &mut Machine<'p>, set: HeapId, key: Value<'p>) -> Result<bool, Trap> {
-    let key = to_key(machine, &key)?;
+    let key = key_in(machine, set, &key)?;
     Ok(find(machine, set, &key).is_some())
 }
 

@@ -27,9 +27,28 @@ pub(super) fn to_key<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result
     match value {
         Value::Text(text) => machine.spend_on_units(text.len())?,
         Value::BigInt(integer) => machine.spend(integer.bits() / 512)?,
+        Value::Node(id) if machine.state.compares_contents => {
+            return machine.key_by_content(*id).map(Slot::Node);
+        }
         _ => {}
     }
     Ok(Slot::from(*value))
+}
+
+/// Converts a value to the key that a collection may have for it.
+#[inline]
+pub(super) fn key_in<'p>(
+    machine: &mut Machine<'p>,
+    collection: HeapId,
+    value: &Value<'p>,
+) -> Result<Slot, Trap> {
+    if machine.state.compares_contents
+        && let Value::Node(id) = value
+        && let Some(key) = machine.constant_key(collection, *id)?
+    {
+        return Ok(Slot::Node(key));
+    }
+    to_key(machine, value)
 }
 
 pub(super) fn size(machine: &Machine<'_>, collection: HeapId) -> usize {

@@ -1,6 +1,6 @@
 //! The `Date` constructor, and the methods that the restricted object model lacks or implements differently.
 
-use super::date_text::parse;
+use crate::builtins::date::english::parse;
 use crate::builtins::date::setters::{operands, store_date};
 use crate::builtins::date::{self, from_parts, full_year, receiver_time, time_of};
 use crate::builtins::support::{argument, natives};

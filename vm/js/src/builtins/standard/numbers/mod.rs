@@ -1,7 +1,6 @@
 //! `Number`, `Math`, `BigInt` and `Date`.
 
 mod bigint;
-mod date_text;
 mod dates;
 
 use super::Library;

@@ -4,7 +4,7 @@
 //! ECMAScript leaves all but the first to the implementation, so this follows V8: a day up to 31 overflows into the next
 //! month, and the default year is 2001. A time without an offset is UTC.
 
-use crate::builtins::date::parse::parse as parse_iso;
+use super::parse::parse as parse_iso;
 use crate::error::Trap;
 use crate::machine::Machine;
 use crate::text::Text;
@@ -34,7 +34,7 @@ const ZONES: [(&str, i32); 12] = [
 ];
 
 /// Returns the time of a date string, or NaN if it is invalid.
-pub(super) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap> {
+pub(in crate::builtins) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap> {
     let time = parse_iso(machine, text)?;
     if !time.is_nan() || text.len() > LENGTH_MAX {
         return Ok(time);

@@ -1,0 +1,131 @@
+//! Tests which rules a command tree follows in each kind of program, and its migration between them.
+
+use std::collections::BTreeMap;
+
+use sandbox::{Address, Event, InjectedMessage, Namespace, NoServices, Sandbox, Settings};
+use vm::migration::{AcceptedRisks, Plan};
+use vm::program::Content;
+use vm::{BuildLimits, Data, Edition, Intent, Limits, Program, Semantics};
+
+/// Removes each message that it receives from its list, and prints what is left.
+const QUEUE: &str = "export const Queue = act(() => withState(() => [{ id: 1 }, { id: 2 }], queue =>
+    whileLoop(() => waitFor(m => m.id, item => modifyState(queue, computeState([item], done => list => {
+        const left = list.filter(it => it !== done);
+        console.log(left.length);
+        return left;
+    })))), { as: 'queue' }), { daemon: true });";
+const CLASS: &str = "class Unused {}";
+const WORKFLOW: &str =
+    "import { workflow } from 'troupe'; export const Flow = workflow(async () => 1);";
+
+fn compile(addition: &str) -> Program {
+    let files = BTreeMap::from([("main.js".to_owned(), format!("{QUEUE}{addition}"))]);
+    let compiled = compiler::compile_files("main.js", &files, &BuildLimits::default());
+    compiled.ok().unwrap().program
+}
+
+/// Returns a program as an earlier release stores it: without the rules of its trees, and in an earlier edition.
+fn as_stored(program: &Program, edition: Edition) -> Program {
+    let mut content = Content {
+        code: program.code().clone(),
+        workers: program.workers().cloned().collect(),
+        names_used: Vec::new(),
+    };
+    let operands = &mut content.workers[0].code.operands;
+    operands.truncate(operands.len() - 3);
+    if let Some(standard) = &mut content.code.standard {
+        standard.edition = edition;
+    }
+    Program::new(content, &Limits::default()).unwrap()
+}
+
+fn queue() -> Address {
+    Address::parse(Namespace::default(), "Queue/default").unwrap()
+}
+
+fn sandbox_of(semantics: Semantics) -> Sandbox<NoServices> {
+    let settings = Settings {
+        semantics,
+        ..Settings::default()
+    };
+    Sandbox::empty(settings, NoServices).unwrap()
+}
+
+fn deployed(program: &Program) -> Sandbox<NoServices> {
+    let mut sandbox = sandbox_of(vm::semantics::LATEST);
+    sandbox.deploy(program, &["Queue"]).unwrap();
+    sandbox
+}
+
+/// Sends a message, and returns the printed lines and the codes of dead letters.
+fn send(sandbox: &mut Sandbox<NoServices>, json: &str) -> Vec<String> {
+    let message = InjectedMessage {
+        to: queue(),
+        from: None,
+        body: Data::from_json(json, &Limits::default()).unwrap(),
+        intent: Intent::Send,
+    };
+    sandbox.inject(message).unwrap();
+    sandbox.advance(0).unwrap();
+    let events = sandbox.take_events().into_iter();
+    let lines = events.filter_map(|event| match event {
+        Event::Console { line, .. } => Some(line),
+        Event::DeadLetter { cause, .. } => Some(cause.code),
+        _ => None,
+    });
+    lines.collect()
+}
+
+#[test]
+fn a_tree_is_neither_a_workflow_nor_an_actor_and_accepts_no_guessable_placeholder() {
+    for program in ["", CLASS, WORKFLOW].map(compile) {
+        let tree = program.worker("Queue").unwrap();
+        assert!(tree.is_tree() && !program.is_workflow(tree) && !program.is_actor("Queue"));
+        assert_eq!(program.edition_of("Queue"), Edition::First);
+        assert!(!program.accepts_guessable_placeholders());
+    }
+}
+
+#[test]
+fn a_stored_tree_keeps_its_rules() {
+    let program = as_stored(&compile(CLASS), Edition::First);
+    assert!(program.accepts_guessable_placeholders());
+    let mut sandbox = deployed(&program);
+    assert_eq!(send(&mut sandbox, r#"{"id":1}"#), ["2"]);
+    assert_eq!(send(&mut sandbox, r#"{"other":1}"#), [""; 0]);
+}
+
+#[test]
+fn a_held_upgrade_runs_a_restricted_tree_as_the_last_release_does_and_refuses_a_standard_one() {
+    let mut sandbox = sandbox_of(Semantics::new(7));
+    for addition in [CLASS, WORKFLOW] {
+        let refusal = sandbox.deploy(&compile(addition), &["Queue"]).unwrap_err();
+        assert!(
+            refusal.to_string().contains("needs semantics version 8"),
+            "{refusal}"
+        );
+    }
+    sandbox.deploy(&compile(""), &["Queue"]).unwrap();
+    assert_eq!(send(&mut sandbox, r#"{"other":1}"#), [""; 0]);
+}
+
+#[test]
+fn a_running_tree_migrates_from_any_program_to_any_new_one() {
+    let new = ["", CLASS, WORKFLOW].map(compile);
+    let stored = [
+        as_stored(&new[0], Edition::First),
+        as_stored(&new[1], Edition::First),
+        as_stored(&new[1], Edition::Second),
+    ];
+    for old in stored.iter().chain(&new) {
+        for new in new.iter().filter(|it| it.hash() != old.hash()) {
+            let mut sandbox = deployed(old);
+            assert_eq!(send(&mut sandbox, r#"{"id":3}"#), ["2"]);
+            sandbox.deploy(new, &["Queue"]).unwrap();
+            let plan = Plan::new(old, new, "Queue", AcceptedRisks::default()).unwrap();
+            assert_eq!(sandbox.migrate(&queue(), old, &plan).unwrap(), 1);
+            assert_eq!(send(&mut sandbox, r#"{"id":1}"#), ["1"]);
+            assert_eq!(send(&mut sandbox, r#"{"other":1}"#), ["E-unaccepted"]);
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Finds the secrets that a program names, which are the only ones that its command trees can use.
+
+use std::collections::BTreeSet;
+
+use oxc_ast::AstKind;
+use oxc_ast::ast::Expression;
+use vm::commands::code::ControlCode;
+use vm::commands::instruction::Operand;
+use vm::commands::rules::TreeRules;
+use vm::data::Data;
+use vm::source::Sources;
+
+use crate::modules::Graph;
+use crate::syntax::literal_text;
+use crate::syntax::parsed::{File, with_file};
+
+/// The property that names a secret in a header.
+const SECRET: &str = "secret";
+
+/// Returns rules with the secrets of the variables, and those that the script's functions name.
+pub(super) fn of_program(graph: &Graph, sources: &Sources) -> TreeRules {
+    let mut names = BTreeSet::new();
+    for source in sources.iter() {
+        if source.is_own() && source.text.contains(SECRET) {
+            with_file(source, |file| names.extend(names_in_source(file)));
+        }
+    }
+    // The hash of a program must not depend on variables that it does not contain.
+    let is_used = |value: &&String| {
+        vm::placeholder::find(value).is_some() && sources.iter().any(|it| it.text.contains(*value))
+    };
+    TreeRules {
+        secret_names: names.into_iter().collect(),
+        placeholders: graph.variables.values().filter(is_used).cloned().collect(),
+        ..TreeRules::default()
+    }
+}
+
+/// Adds the secrets in a tree's messages, whose names the build stage may have computed or imported.
+pub(super) fn add_constants(rules: &mut TreeRules, code: &ControlCode) {
+    let mut names: BTreeSet<String> = rules.secret_names.drain(..).collect();
+    for operand in &code.operands {
+        match operand {
+            Operand::Value(data) => names_in_data(data, &mut names),
+            Operand::Object(properties) => {
+                let named = properties.iter().filter(|(key, _)| *key == *SECRET);
+                for (_, value) in named {
+                    if let Some(Operand::Value(Data::Text(name))) =
+                        code.operands.get(value.0 as usize)
+                    {
+                        names.insert(name.to_string_lossy());
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    rules.secret_names.extend(names);
+}
+
+fn names_in_data(data: &Data, names: &mut BTreeSet<String>) {
+    let name = data.property(SECRET).and_then(Data::as_text);
+    names.extend(name.map(|it| it.to_string_lossy()));
+    match data {
+        Data::Object(object) => {
+            (object.properties().iter()).for_each(|(_, it)| names_in_data(it, names))
+        }
+        Data::Array(array) => array.items().iter().for_each(|it| names_in_data(it, names)),
+        _ => {}
+    }
+}
+
+fn names_in_source(file: &File<'_, '_>) -> Vec<String> {
+    let mut names = Vec::new();
+    for node in file.semantic.nodes().iter() {
+        if let AstKind::ObjectProperty(property) = node.kind()
+            && property.key.is_specific_static_name(SECRET)
+        {
+            names.extend(possible_texts(file, &property.value));
+        }
+    }
+    names
+}
+
+/// Returns the values of a literal, of a variable that one initialises, or of a choice between such expressions.
+fn possible_texts(file: &File<'_, '_>, expression: &Expression<'_>) -> Vec<String> {
+    match expression.get_inner_expression() {
+        Expression::ConditionalExpression(choice) => [&choice.consequent, &choice.alternate]
+            .into_iter()
+            .flat_map(|it| possible_texts(file, it))
+            .collect(),
+        Expression::Identifier(name) => {
+            let reference = file.semantic.scoping().get_reference(name.reference_id());
+            let declaration = reference
+                .symbol_id()
+                .map(|it| file.semantic.symbol_declaration(it).kind());
+            match declaration {
+                Some(AstKind::VariableDeclarator(variable)) => {
+                    let initial = variable.init.iter().map(Expression::get_inner_expression);
+                    initial
+                        .filter_map(literal_text)
+                        .map(|it| it.to_string())
+                        .collect()
+                }
+                _ => Vec::new(),
+            }
+        }
+        other => literal_text(other)
+            .map(|it| it.to_string())
+            .into_iter()
+            .collect(),
+    }
+}

@@ -1,0 +1,180 @@
+//! Compares the frozen values of a command tree by content, as a restricted program does.
+//!
+//! State and messages reach each function as new views, so their identity means nothing. The script's module constants
+//! count as frozen too. Objects that a function creates, class instances and the constants of packages have an identity.
+
+use std::collections::BTreeMap;
+
+use super::Machine;
+use super::data::frozen_data;
+use crate::bytecode::standard::FileOrigin;
+use crate::data::Data;
+use crate::data::value::{HeapId, Value};
+use crate::error::Trap;
+use crate::image::{Attributes, Class, Entries, Intrinsic, Slot};
+use crate::machine::freeze::Purpose;
+
+/// The deepest module constant that has a content. It also ends the walk of a cycle.
+const DEPTH_MAX: u32 = 32;
+
+/// The bytes that one instruction compares or encodes.
+const BYTES_PER_INSTRUCTION: u64 = 16;
+
+/// What one turn knows about the contents of its nodes.
+#[derive(Debug, Default)]
+pub(super) struct Contents {
+    /// The frozen nodes other than views, and the module constants that have been examined.
+    by_node: BTreeMap<u32, Option<Data>>,
+    /// The node that stands for each encoded content as a key of a collection.
+    keys: BTreeMap<Vec<u8>, HeapId>,
+}
+
+impl<'p> Machine<'p> {
+    /// Records the data from which a frozen date, error, collection or regular expression was created.
+    pub(super) fn record_content(&mut self, id: HeapId, data: &Data) {
+        if self.state.compares_contents {
+            let contents = &mut self.state.rare().contents;
+            contents.by_node.insert(id.index(), Some(data.clone()));
+        }
+    }
+
+    /// Returns whether two different nodes are frozen, and have the same content.
+    pub(in crate::machine) fn has_same_content(
+        &mut self,
+        left: HeapId,
+        right: HeapId,
+    ) -> Result<bool, Trap> {
+        if !self.may_have_content(left) || !self.may_have_content(right) {
+            return Ok(false);
+        }
+        let (Some(left), Some(right)) = (self.content(left)?, self.content(right)?) else {
+            return Ok(false);
+        };
+        let bytes = left.shape().byte_count.min(right.shape().byte_count);
+        self.spend(u64::from(bytes) / BYTES_PER_INSTRUCTION)?;
+        Ok(left == right)
+    }
+
+    /// Returns the node that collections use as the key for all nodes with the same content.
+    pub(crate) fn key_by_content(&mut self, id: HeapId) -> Result<HeapId, Trap> {
+        let Some(content) = self.content(id)? else {
+            return Ok(id);
+        };
+        self.spend(u64::from(content.shape().byte_count) / BYTES_PER_INSTRUCTION)?;
+        let encoded = content.encode();
+        if let Some(known) = self.state.rare().contents.keys.get(&encoded) {
+            return Ok(*known);
+        }
+        self.charge(encoded.len())?;
+        self.state.rare().contents.keys.insert(encoded, id);
+        Ok(id)
+    }
+
+    /// Returns the key with the content of `id` in a collection from deploy time, when keys still had an identity.
+    pub(crate) fn constant_key(
+        &mut self,
+        collection: HeapId,
+        id: HeapId,
+    ) -> Result<Option<HeapId>, Trap> {
+        if !self.is_constant(collection) {
+            return Ok(None);
+        }
+        let entries = self
+            .node(collection)
+            .entries()
+            .into_iter()
+            .flat_map(Entries::iter);
+        let keys: Vec<HeapId> = entries.filter_map(|entry| entry.key.as_node()).collect();
+        self.spend(keys.len() as u64)?;
+        for key in keys {
+            if key == id || self.has_same_content(key, id)? {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether a node is from deploy time, and the script's own code is running. Packages rely on the identity
+    /// of empty objects.
+    fn is_constant(&self, id: HeapId) -> bool {
+        let running = self.running_functions().next();
+        let details = running.and_then(|function| self.code.details(function));
+        (id.index() as usize) < self.heap.nodes.base().nodes.len()
+            && details.is_some_and(|it| it.origin == FileOrigin::Script)
+    }
+
+    fn may_have_content(&self, id: HeapId) -> bool {
+        let recorded = self.state.rare.as_ref().map(|rare| &rare.contents.by_node);
+        !id.is_marked()
+            && (self.node(id).class == Class::Frozen
+                || self.is_constant(id)
+                || id.index() as usize >= self.heap.nodes.base().nodes.len()
+                    && recorded.is_some_and(|it| it.contains_key(&id.index())))
+    }
+
+    fn content(&mut self, id: HeapId) -> Result<Option<Data>, Trap> {
+        if !self.may_have_content(id) {
+            return Ok(None);
+        }
+        if let Some(data) = frozen_data(self.node(id)) {
+            return Ok(Some(data.clone()));
+        }
+        if let Some(known) = self.state.rare().contents.by_node.get(&id.index()) {
+            return Ok(known.clone());
+        }
+        let content = if self.is_plain_data(id, 0)? {
+            Some(self.freeze(&Value::Node(id), Purpose::State)?)
+        } else {
+            None
+        };
+        let contents = &mut self.state.rare().contents;
+        contents.by_node.insert(id.index(), content.clone());
+        Ok(content)
+    }
+
+    /// Returns whether state could hold a copy of a node, and making the copy runs no script code.
+    fn is_plain_data(&mut self, id: HeapId, depth: u32) -> Result<bool, Trap> {
+        if id.is_marked() || depth > DEPTH_MAX {
+            return Ok(false);
+        }
+        let node = self.node(id);
+        let prototype = match node.class {
+            Class::Frozen | Class::RegExp => return Ok(true),
+            Class::Object => Intrinsic::ObjectPrototype,
+            Class::Array => Intrinsic::ArrayPrototype,
+            Class::Date => Intrinsic::DatePrototype,
+            Class::Map => Intrinsic::MapPrototype,
+            Class::Set => Intrinsic::SetPrototype,
+            _ => return Ok(false),
+        };
+        let is_visible = |attributes: Attributes| {
+            attributes.has(Attributes::ENUMERABLE) && !attributes.has(Attributes::ACCESSOR)
+        };
+        if node.prototype != Some(prototype.id())
+            || !node
+                .properties
+                .iter()
+                .all(|entry| is_visible(entry.attributes()))
+        {
+            return Ok(false);
+        }
+        let entries = node.entries().into_iter().flat_map(Entries::iter);
+        let parts: Vec<Slot> = (entries.chain(node.properties.iter()))
+            .flat_map(|entry| [&entry.key, &entry.value])
+            .chain(node.slots.iter())
+            .cloned()
+            .collect();
+        self.spend(parts.len() as u64)?;
+        for part in parts.iter().filter(|it| !it.is_empty()) {
+            let is_plain = match self.load(part) {
+                Value::Node(part) => self.is_plain_data(part, depth + 1)?,
+                Value::Symbol(_) | Value::BigInt(_) | Value::Host(_) => false,
+                _ => true,
+            };
+            if !is_plain {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,70 @@
+//! The facts that the compiler records about a command tree or a reactive function.
+//!
+//! They follow the last operand that an instruction uses, where no earlier compiler has put anything. Instructions thus
+//! keep their positions, from which idempotency keys derive, and a node of the last release can still read the program.
+
+use js::data::Data;
+
+use super::code::ControlCode;
+use super::instruction::{Instruction, Operand};
+
+/// What a tree may do with unmatched messages and with secrets.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TreeRules {
+    /// The positions of the waits that dispose of other messages on purpose: those with `others: "drop"`, and each
+    /// `when` with a second branch.
+    pub discarding_waits: Vec<u32>,
+    /// The secrets that the script names as `{ secret: NAME }`.
+    pub secret_names: Vec<String>,
+    /// The values of its variables that contain the placeholder of a secret.
+    pub placeholders: Vec<String>,
+}
+
+impl TreeRules {
+    /// Appends the rules to finished code.
+    pub fn record_in(&self, code: &mut ControlCode) {
+        let list = |items: Vec<Data>| Data::array(items).unwrap_or_default();
+        let texts = |all: &[String]| list(all.iter().map(|it| Data::text(it.as_str())).collect());
+        let waits = self.discarding_waits.iter();
+        let parts = [
+            list(waits.map(|at| Data::Number(f64::from(*at))).collect()),
+            texts(&self.secret_names),
+            texts(&self.placeholders),
+        ];
+        code.operands.extend(parts.map(Operand::Value));
+    }
+
+    /// Returns the rules of a worker, if it has any.
+    pub(super) fn of(code: &ControlCode) -> Option<TreeRules> {
+        let Instruction::TaskComplete { result } = code.instructions.last()? else {
+            return None;
+        };
+        let [
+            Operand::Value(waits),
+            Operand::Value(names),
+            Operand::Value(placeholders),
+        ] = code.operands.get((result.0 as usize).checked_add(1)?..)?
+        else {
+            return None;
+        };
+        let texts = |list: &Data| -> Option<Vec<String>> {
+            let items = list.as_array()?.iter();
+            items
+                .map(|it| Some(it.as_text()?.to_string_lossy()))
+                .collect()
+        };
+        let position = |item: &Data| match item {
+            Data::Number(at) => Some(*at as u32),
+            _ => None,
+        };
+        Some(TreeRules {
+            discarding_waits: waits
+                .as_array()?
+                .iter()
+                .map(position)
+                .collect::<Option<_>>()?,
+            secret_names: texts(names)?,
+            placeholders: texts(placeholders)?,
+        })
+    }
+}
