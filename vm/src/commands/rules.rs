@@ -5,7 +5,6 @@
 
 use js::data::Data;
 
-use super::code::ControlCode;
 use super::instruction::{Instruction, Operand};
 
 /// What a tree may do with unmatched messages and with secrets.
@@ -21,8 +20,8 @@ pub struct TreeRules {
 }
 
 impl TreeRules {
-    /// Appends the rules to finished code.
-    pub fn record_in(&self, code: &mut ControlCode) {
+    /// Appends the rules to the operands of finished code.
+    pub fn record_in(&self, operands: &mut Vec<Operand>) {
         let list = |items: Vec<Data>| Data::array(items).unwrap_or_default();
         let texts = |all: &[String]| list(all.iter().map(|it| Data::text(it.as_str())).collect());
         let waits = self.discarding_waits.iter();
@@ -31,19 +30,19 @@ impl TreeRules {
             texts(&self.secret_names),
             texts(&self.placeholders),
         ];
-        code.operands.extend(parts.map(Operand::Value));
+        operands.extend(parts.map(Operand::Value));
     }
 
     /// Returns the rules of a worker, if it has any.
-    pub(super) fn of(code: &ControlCode) -> Option<TreeRules> {
-        let Instruction::TaskComplete { result } = code.instructions.last()? else {
+    pub(super) fn of(instructions: &[Instruction], operands: &[Operand]) -> Option<TreeRules> {
+        let Instruction::TaskComplete { result } = instructions.last()? else {
             return None;
         };
         let [
             Operand::Value(waits),
             Operand::Value(names),
             Operand::Value(placeholders),
-        ] = code.operands.get((result.0 as usize).checked_add(1)?..)?
+        ] = operands.get((result.0 as usize).checked_add(1)?..)?
         else {
             return None;
         };

@@ -36,7 +36,7 @@ pub fn verify(code: &ControlCode, worker_count: usize) -> Result<Layout, Control
     let mut layout = Layout {
         innermost: Vec::with_capacity(count),
         handles,
-        rules: super::rules::TreeRules::of(code),
+        rules: super::rules::TreeRules::of(&code.instructions, &code.operands),
     };
     check_blocks(code)?;
     check_operands(&code.operands)?;

@@ -517,7 +517,7 @@ fn define<'p>(
     if let Some(mut rules) = rules {
         rules.discarding_waits = lowered.discarding_waits;
         secrets::add_constants(&mut rules, &code);
-        rules.record_in(&mut code);
+        rules.record_in(&mut code.operands);
     }
     let mut options = spec.options;
     options.key = spec
