@@ -194,9 +194,6 @@ impl Workers {
         // It may add lines to the history record.
         let must_undo = records.prepare_end(&instance, trigger, &mut ran, survives)?;
         self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
-        if ran.remarks.is_unaccepted {
-            self.routing.records.reject_unaccepted(&instance, trigger)?;
-        }
         // A withdrawal must follow the request that it withdraws, which this turn may have sent.
         self.routing.send_withdrawals(&instance.record, abandoned)?;
         if must_undo && let End::Trapped(thrown) = ran.end {
@@ -317,6 +314,9 @@ impl Workers {
             has_failed_handler,
         );
         records.announce_turn(&instance.record, trigger, outcome, ran, done.facts);
+        if ran.remarks.is_unaccepted {
+            records.reject_unaccepted(instance, trigger)?;
+        }
         Ok(())
     }
 }

@@ -140,12 +140,17 @@ impl<'p> Machine<'p> {
             scalar => return Ok(Value::of(scalar).into()),
         };
         node.set_flag(Flags::FROZEN, is_frozen);
-        let is_copy = is_frozen && node.class != Class::Frozen;
+        self.allocate_from(node, data).map(Slot::Node)
+    }
+
+    /// Allocates a node that was made from data. A frozen one that is not a view keeps that data as its content.
+    fn allocate_from(&mut self, node: HeapNode, data: &Data) -> Result<HeapId, Trap> {
+        let is_copy = node.has(Flags::FROZEN) && node.class != Class::Frozen;
         let id = self.allocate(node)?;
         if is_copy {
             self.record_content(id, data);
         }
-        Ok(Slot::Node(id))
+        Ok(id)
     }
 
     /// Returns the function that a worker definition refers to.
