@@ -105,8 +105,8 @@ describe("transient failures are retried", () => {
     expect(rate.result).toBe("cached");
   });
 
-  test("a step's option that is given to `fetch` is refused, not ignored", async () => {
-    const bare = new Bare({ input: { key: "a" } });
+  test.each([{ key: "a" }, { otherwise: null }])("a step's option that is given to `fetch` is refused, not ignored: %j", async input => {
+    const bare = new Bare({ input });
     expect([await serve(bare, () => 200), bare.error.code, bare.failures.length]).toEqual([[], "E0207", 1]);
   });
 });

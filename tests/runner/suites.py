@@ -61,13 +61,13 @@ def released_check(name: str, troupe: Path, *options: str) -> Check:
     return Check(name, [*command, *options], forbidden=SKIPPED, warning=REPEATED)
 
 
-def agreement_check(troupe: Path, *options: str) -> Check:
-    return Check("agreement of the tools", ["python3", "tests/operations/agreement.py", "--troupe", troupe, *options])
+def agreement_check(troupe: Path, *pages: str) -> Check:
+    return Check("agreement of the tools", ["python3", "tests/operations/agreement.py", "--troupe", troupe, *pages])
 
 
 def core(context: Context) -> None:
     """The default: unit, language and model tests, simulations, a sample of compat, the demo and a failover."""
-    require("cargo", "node", "npm", "openssl")
+    require("cargo", "node", "npm", "openssl", "xz")
     install("nats")
     troupe = context.troupe()
     tests = build_tests(*in_process_targets(), "end_to_end", with_unit_tests=True)
@@ -88,7 +88,7 @@ def unit(context: Context) -> None:
 
 
 def properties(context: Context) -> None:
-    """Damaged and oversized inputs, generated programs of earlier editions, and the tests of the oracles."""
+    """Damaged and oversized inputs, generated programs that a release has stored, and the tests of the oracles."""
     context.run(*in_group(Group.PROPERTIES, build_tests(*in_process_targets(), with_unit_tests=True)))
 
 
@@ -128,7 +128,7 @@ def system(context: Context) -> None:
     install("nats", "typescript", "packages", "seaweedfs", "jaeger")
     troupe = context.troupe_with_launcher()
     tests = build_tests(*SYSTEM_TARGETS, with_unit_tests=True)
-    agreement = agreement_check(troupe, "--edition=3")
+    agreement = agreement_check(troupe, "tests/model/agreement.md", "tests/lang/45-workflows.md")
     http2 = Check("HTTP/2", ["node", "tests/platform/web/wire/http2.mjs", troupe, installed("tool.sh nginx")])
     sequences = Check("deploy sequences", ["python3", "tests/sequences/sequences.py", "--troupe", troupe, "--count=2"])
     oracle = Check("oracle of the deploy sequences", ["python3", "tests/sequences/test_oracle.py"])
@@ -217,7 +217,7 @@ def deploy(context: Context, is_long: bool = False) -> None:
 
 
 def slow(context: Context) -> None:
-    """The longest Rust tests, and the agreement of the tools in all editions. Needs root, Go and micromamba."""
+    """The longest Rust tests, and the agreement of the tools in all cases. Needs root, Go and micromamba."""
     install("nats", "typescript", "packages", "seaweedfs", "jaeger")
     context.run(agreement_check(context.troupe_with_launcher()))
     tests = in_group(Group.SLOW, build_tests(*in_process_targets(), *SYSTEM_TARGETS, with_unit_tests=True))

@@ -1,10 +1,11 @@
 //! Runs random operations on long strings in three replicas: one that keeps its heap and its messages in memory, one that
 //! decodes both for every turn, and one at semantics version 5, whose stored strings share nothing.
+//! Only a stored program runs under that version.
 
 use vm::Semantics;
 use vm::{
-    Address, BuildLimits, Data, Effect, Identity, Input, Limits, Program, SegmentCache, Source,
-    Turn, TurnContext, Worker, turn,
+    Address, Data, Effect, Identity, Input, Limits, Program, SegmentCache, Turn, TurnContext,
+    Worker, turn,
 };
 
 const SCRIPT: &str = r#""use edition 2";
@@ -65,10 +66,7 @@ export const Growing = act(async (self, { outbox }) => {
 });"#;
 
 fn compile() -> Program {
-    let source = Source::new("strings.js", SCRIPT);
-    compiler::compile(&source, &BuildLimits::default())
-        .unwrap()
-        .program
+    stored_programs::Sources::script("strings.js", SCRIPT).program("strings")
 }
 
 fn run(

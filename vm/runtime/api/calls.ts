@@ -60,11 +60,11 @@ function dispatch(type: "service" | "worker", kind: string, message: unknown, gi
   return watchRaces(caller.frame, kind, message, callWorker(caller, kind, options => send(message, { ...options, timeout })));
 }
 
-function callHttp(to: Address, message: Message, options: CallOptions & { key?: unknown; retry?: object } = {}): Promise<unknown> {
-  const { timeout, progress, priority, key, retry } = options;
+function callHttp(to: Address, message: Message, options: CallOptions & { key?: unknown; retry?: object; otherwise?: unknown } = {}): Promise<unknown> {
+  const { timeout, progress, priority, key, retry, otherwise } = options;
   // Ignoring a key would repeat the request.
-  if (key !== undefined || Object.keys(retry ?? {}).length > 0) {
-    misuse("E0207", '`key` and `retry` are options of a step, not of `fetch`; write `step("charge", () => fetch(…), { key })`');
+  if (key !== undefined || otherwise !== undefined || Object.keys(retry ?? {}).length > 0) {
+    misuse("E0207", '`key`, `retry` and `otherwise` are options of a step, not of `fetch`; write `step("charge", () => fetch(…), { key })`');
   }
   message = withOwnSecrets(message);
   const caller = currentTask();

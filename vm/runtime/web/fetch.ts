@@ -29,7 +29,6 @@ function start(input: unknown, options: FetchOptions): Promise<unknown> {
   return collected.then(content => send(request, content, options));
 }
 
-/** Resolves to a response, or to the option `otherwise` after a timeout. */
 export function fetch(input: unknown, options: FetchOptions | null = null): Promise<Response & Body> {
   if (isDeploying()) {
     // Unlike a rejection, this fails the deploy at the caller's line.

@@ -8,7 +8,7 @@ mod commands;
 mod declined_ops;
 mod fast_path;
 mod limits;
-mod metering;
 mod natives;
 mod redelivery;
+mod stored;
 mod stored_patterns;

@@ -17,10 +17,7 @@ import { REDIRECT_STATUSES, receivedResponse } from "./response.ts";
 import type { Response, Target } from "./response.ts";
 
 /** What is kept of a request while it is in flight, which excludes its headers and body. */
-interface Exchange extends Target, Pick<RequestState, "redirect" | "integrity" | "signal"> {
-  /** The result after a timeout, if the script has given one. */
-  fallback: [unknown] | undefined;
-}
+type Exchange = Target & Pick<RequestState, "redirect" | "integrity" | "signal">;
 
 /** The headers that the node sets. Browsers ignore most of them too, whereas `Http` would reject the request. */
 const RESERVED_HEADERS = new Set(
@@ -56,9 +53,8 @@ function toResponse(outcome: Outcome, exchange: Exchange): Response {
 
 /** Handles the rejection of a call before any part of its response. */
 function recover(error: Outcome, exchange: Exchange): unknown {
-  const { signal, fallback } = exchange;
+  const { signal } = exchange;
   if ((signal?.aborted && error === signal.reason) || error.code === "E-cancelled") throw error;
-  if (fallback && error.code === "E0317") return fallback[0];
   if (error.status === undefined) throw networkError("fetch failed", error);
   return toResponse(error, exchange);
 }
@@ -120,8 +116,7 @@ function callWithProgress(message: object, options: CallOptions, exchange: Excha
 export function send(request: RequestState, content: Content | undefined, given: FetchOptions): Promise<unknown> {
   const { method, redirect, integrity, signal } = request;
   const url = request.url.split("#", 1)[0];
-  const fallback: Exchange["fallback"] = "otherwise" in given ? [given.otherwise] : undefined;
-  const exchange: Exchange = { url, method, redirect, integrity, signal, fallback };
+  const exchange: Exchange = { url, method, redirect, integrity, signal };
   if (url.startsWith("data:")) return Promise.resolve(toResponse(readDataUrl(url), exchange));
 
   const options = callOptions(given);

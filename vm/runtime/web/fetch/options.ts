@@ -8,7 +8,6 @@ export interface FetchOptions extends RequestOptions {
   timeout?: unknown;
   retry?: unknown;
   key?: unknown;
-  as?: unknown;
   otherwise?: unknown;
 }
 
@@ -16,7 +15,7 @@ export interface CallOptions {
   timeout?: unknown;
   retry?: object;
   key?: unknown;
-  as?: string;
+  otherwise?: unknown;
   progress?: (batch: Batch) => void;
 }
 
@@ -40,11 +39,11 @@ function hasShape(value: unknown, shape: Shape): boolean {
   return fields.every(([name, field]) => Object.hasOwn(shape, name) && (field === undefined || shape[name](field)));
 }
 
-export function callOptions({ timeout, retry, key, as }: FetchOptions): CallOptions {
+export function callOptions({ timeout, retry, key, otherwise }: FetchOptions): CallOptions {
   const options: CallOptions = {};
   if (timeout !== undefined && isDuration(timeout)) options.timeout = timeout;
   if (retry !== undefined && hasShape(retry, RETRY)) options.retry = retry as object;
   if (typeof key === "string" || typeof key === "number") options.key = key;
-  if (typeof as === "string") options.as = as;
+  if (otherwise !== undefined) options.otherwise = otherwise;
   return options;
 }

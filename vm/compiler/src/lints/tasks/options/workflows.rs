@@ -33,7 +33,7 @@ fn signature(function: &str) -> Option<(usize, &'static [&'static str])> {
     Some(match function {
         "call" => (2, &["timeout", "priority", "progress"]),
         "cancel" => (2, &["within"]),
-        "fetch" => (1, WAIT),
+        "fetch" => (1, &["timeout"]),
         "forEach" => (2, &["concurrency"]),
         "remote" => (2, &["wait"]),
         "schedule.set" => (1, SCHEDULE),
@@ -224,7 +224,7 @@ impl<'a> Checker<'_, '_, '_, 'a> {
     }
 
     fn step_options_of_fetch(&mut self, options: &'a Expression<'a>) {
-        for name in ["key", "retry"] {
+        for name in ["key", "retry", "otherwise"] {
             if self.script.given(Some(options), name).is_some() {
                 let message = format!("`{name}` is an option of a step, not of `fetch`");
                 let hint = format!("write `step(name, () => fetch(…), {{ {name} }})`");

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use compiler::compile;
+use stored_programs::Sources;
 use vm::Semantics;
 use vm::semantics::LATEST;
 use vm::{
-    Address, BuildLimits, Data, Effect, Identity, Input, Intent, Limits, Outcome, Program,
-    SegmentCache, Source, Turn, TurnContext, Worker, turn,
+    Address, Data, Effect, Identity, Input, Intent, Limits, Outcome, Program, SegmentCache, Turn,
+    TurnContext, Worker, turn,
 };
 
 /// The last semantics version that searched the whole ledger, and did not charge for copies.
@@ -82,8 +82,7 @@ fn program(edition: u32, body: &str) -> Program {
     let script = format!(
         "'use edition {edition}'; {PRELUDE} export const Main = act(async (self, {{ config: count }}) => {{ {body} }});"
     );
-    let compiled = compile(&Source::new("main.js", script), &BuildLimits::default());
-    compiled.unwrap().program
+    Sources::script("main.js", &script).program("metering")
 }
 
 fn batch(edition: u32, body: &str, concurrency: usize) -> Program {

@@ -1,0 +1,3 @@
+//! Tests of the programs that earlier releases have stored.
+
+mod metering;
