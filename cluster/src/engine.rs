@@ -8,9 +8,9 @@
 //! Production uses the [`script`] engine; simulations may use the faster model engine.
 
 pub(crate) mod exit;
-pub(crate) mod legacy;
 pub mod model;
 pub mod script;
+pub(crate) mod stored;
 
 use std::sync::Arc;
 
@@ -45,17 +45,17 @@ pub trait Program: Send + Sync {
     /// Returns whether the program uses standard JavaScript, which needs semantics version 4.
     fn is_standard(&self) -> bool;
 
-    /// Returns the calls that a worker accepts, if it is a class of edition 3.
+    /// Returns the calls that a worker accepts, if it is an actor or a workflow class.
     fn interface(&self, worker: &str) -> Option<&vm::methods::Interface>;
 
-    /// Returns the program's edition.
-    fn edition(&self) -> vm::Edition;
+    /// Returns the rules under which the program was compiled.
+    fn rules(&self) -> vm::stored::Rules;
 
-    /// Returns the edition that one worker follows.
-    fn edition_of(&self, worker: &str) -> vm::Edition {
+    /// Returns the rules that one worker follows.
+    fn rules_of(&self, worker: &str) -> vm::stored::Rules {
         match self.worker(worker) {
-            Some(facts) if !facts.is_async && !facts.reactive => self.edition().of_trees(),
-            _ => self.edition(),
+            Some(facts) if !facts.is_async && !facts.reactive => self.rules().of_trees(),
+            _ => self.rules(),
         }
     }
 
@@ -189,7 +189,7 @@ pub struct WorkerFacts {
     pub is_async: bool,
     /// Whether the worker receives values that JSON cannot express.
     pub preserves_values: bool,
-    /// Whether it is a workflow of edition 3: only a start begins a run, and an instance has only one.
+    /// Whether it is a workflow: only a start begins a run, and an instance has only one.
     pub workflow: bool,
 }
 

@@ -1,6 +1,7 @@
 //! Verifies a program before the system group or a shard stores it.
 
 pub(crate) mod storage;
+pub(crate) mod stored;
 
 use std::collections::BTreeMap;
 
@@ -8,6 +9,7 @@ use crate::codes;
 use crate::engine::script;
 use crate::entries::outcome::Rejection;
 use crate::message::ProgramId;
+use stored::check_semantics;
 use vm::Semantics;
 use vm::options::Subscription;
 
@@ -21,40 +23,6 @@ pub(crate) struct Inspected {
     pub subscriptions: Vec<(String, Subscription)>,
     /// The later names of the exported workers that were renamed.
     pub later_names: BTreeMap<String, Vec<String>>,
-}
-
-/// Rejects a program under a semantics version that cannot run it. A node of an earlier release could not read
-/// the program, so storing it would prevent a rollback of the upgrade.
-pub(crate) fn check_semantics(
-    is_standard: bool,
-    edition: vm::Edition,
-    semantics: Semantics,
-) -> Result<(), Rejection> {
-    if edition.has_workflows() && !semantics.runs_workflows() {
-        let message = format!(
-            "the script has edition 3, which needs semantics version 6, but version {semantics} is active; finish the \
-             upgrade of all nodes and deploy again"
-        );
-        return Err(Rejection::new(codes::SEMANTICS, message));
-    }
-    if edition != vm::Edition::First && !semantics.runs_editions() {
-        let message = format!(
-            "the script has edition {}, which needs semantics version 5, but version {semantics} is active; finish \
-             the upgrade of all nodes and deploy again",
-            edition.number()
-        );
-        return Err(Rejection::new(codes::SEMANTICS, message));
-    }
-    if !is_standard || semantics.runs_standard_programs() {
-        return Ok(());
-    }
-    Err(Rejection::new(
-        codes::SEMANTICS,
-        format!(
-            "the script uses standard JavaScript, such as async functions or classes, which needs semantics version \
-             4, but version {semantics} is active; finish the upgrade of all nodes and deploy again"
-        ),
-    ))
 }
 
 /// Rejects a command tree that a node of an earlier release would take for a workflow or an actor.
@@ -114,7 +82,8 @@ fn later_names(
 /// Verifies an encoded program and extracts its metadata.
 pub(crate) fn inspect(bytes: &[u8], semantics: Semantics) -> Result<Inspected, Rejection> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
-    if bytes.first() == Some(&vm::program::COMPRESSED_PROGRAM_VERSION) && !semantics.runs_editions()
+    if bytes.first() == Some(&vm::program::COMPRESSED_PROGRAM_VERSION)
+        && !semantics.has_program_rules()
     {
         let message = format!(
             "a program of more than 16 MiB needs semantics version 5, but version {semantics} is active; finish the \
@@ -132,7 +101,7 @@ pub(crate) fn inspect(bytes: &[u8], semantics: Semantics) -> Result<Inspected, R
     }
     match script::decode(bytes) {
         Ok(program) => {
-            check_semantics(program.is_standard(), program.edition(), semantics)?;
+            check_semantics(program.is_standard(), program.rules(), semantics)?;
             check_mixed(program.is_mixed(), semantics)?;
             check_timeout_options(&program, semantics)?;
             let exported = || program.workers().filter(|worker| worker.exported);

@@ -11,9 +11,10 @@ use vm::Semantics;
 use vm::limits::Limits;
 use vm::time_zones::Release;
 
-use crate::engine::legacy;
+use crate::engine::stored;
 use crate::engine::{Context, Effect, End, Engine, Program, Run, Target, TurnResult};
 use crate::message::{Body, ProgramId};
+pub use crate::program::stored::oldest_semantics;
 use crate::record::{FrameRecord, HistoryRecord, KeptState, TurnInput, TurnOutcome};
 use crate::shard::effects_hash;
 
@@ -143,7 +144,7 @@ impl<'a> Replay<'a> {
         let run = run.map_err(|reason| ReplayError::Unreadable { program, reason })?;
         let facts = known.worker(&frame.worker);
         self.restarts = facts.is_some_and(|facts| facts.restarts);
-        self.semantics_min = oldest_semantics(known.is_standard(), known.edition());
+        self.semantics_min = oldest_semantics(known.is_standard(), known.rules());
         self.run = Some((frame.run, run));
         self.expect_step(step + 1);
         Ok(())
@@ -291,7 +292,7 @@ impl<'a> Replay<'a> {
         let known = self.programs.get(&program).ok_or_else(|| missing.clone())?;
         let started = known.start(worker, &self.address, run.0).ok_or(missing)?;
         self.restarts = known.worker(worker).is_some_and(|facts| facts.restarts);
-        self.semantics_min = oldest_semantics(known.is_standard(), known.edition());
+        self.semantics_min = oldest_semantics(known.is_standard(), known.rules());
         self.run = Some((run, started));
         Ok(())
     }
@@ -336,19 +337,6 @@ fn note_subscriptions(open: &mut Subscriptions, input: &TurnInput, effects: &[Ef
     }
 }
 
-/// Returns the oldest semantics version that can run a program. A program that replaces a recorded one may need a newer
-/// version than the recorded turns had.
-#[must_use]
-pub fn oldest_semantics(is_standard: bool, edition: vm::Edition) -> Semantics {
-    use vm::semantics::{LATEST, OLDEST};
-    let runs = |version: &Semantics| {
-        (!is_standard || version.runs_standard_programs())
-            && (edition == vm::Edition::First || version.runs_editions())
-    };
-    let mut versions = (OLDEST.number()..LATEST.number()).map(Semantics::new);
-    versions.find(runs).unwrap_or(LATEST)
-}
-
 /// Replays a turn and returns whether it matches the record.
 fn replay_turn(
     run: &mut Box<dyn Run>,
@@ -373,13 +361,13 @@ fn replay_turn(
         (ran, is_same)
     };
     if oldest < newest {
-        return legacy::search_version(run, oldest..=newest, replay);
+        return stored::search_version(run, oldest..=newest, replay);
     }
     replay(&mut **run, newest)
 }
 
 fn is_recorded(ran: &TurnResult, record: &HistoryRecord) -> bool {
-    legacy::marked_hash(effects_hash(&ran.effects), &ran.remarks) == record.effects_hash
+    stored::marked_hash(effects_hash(&ran.effects), &ran.remarks) == record.effects_hash
         && is_same_end(ran, &record.outcome)
 }
 

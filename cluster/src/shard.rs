@@ -8,12 +8,12 @@ mod commands;
 mod cuts;
 pub mod group;
 mod history;
-mod legacy;
 mod reactive;
 mod requests;
 mod runs;
 mod services;
 mod state;
+mod stored;
 mod turns;
 
 use std::sync::Arc;
@@ -96,7 +96,7 @@ pub(crate) struct Workers {
     pub(crate) cache_bytes_max: usize,
     pub(crate) counts: state::instance_counts::Counts,
     pub(crate) timers: state::timers::Timers,
-    pub(crate) services: legacy::service_queues::Services,
+    pub(crate) services: stored::service_queues::Services,
     pub(crate) dispatchers: services::dispatch::Dispatchers,
     pub(crate) sources: reactive::sources::Sources,
 }
@@ -112,7 +112,7 @@ impl Workers {
             cache_bytes_max: crate::limits::CACHE_BYTES,
             counts: state::instance_counts::Counts::load(store)?,
             timers: state::timers::Timers::load(store)?,
-            services: legacy::service_queues::Services::load(store, window)?,
+            services: stored::service_queues::Services::load(store, window)?,
             dispatchers: services::dispatch::Dispatchers::load(store, routing.records.semantics)?,
             sources: reactive::sources::Sources::load(store)?,
             routing,

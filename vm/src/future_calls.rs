@@ -269,7 +269,7 @@ impl Worker {
         let Some(tasks) = self.tasks.as_deref() else {
             return program.possible_calls(&definition.name);
         };
-        let is_actor = program.edition().has_workflows() && !program.is_workflow(definition);
+        let is_actor = program.rules().has_workflows() && !program.is_workflow(definition);
         if is_actor && !self.has_running_handler() {
             return Calls::new();
         }

@@ -44,7 +44,6 @@ pub use commands::{options, schedule};
 pub use functions::{QueryContext, QueryReader};
 pub use js::codes::{CANCELLED, NO_REPLY};
 pub use js::data::{Address, Data};
-pub use js::edition::Edition;
 pub use js::error::ScriptError;
 pub use js::limits::{BuildLimits, Limits};
 pub use js::segments::SegmentCache;

@@ -71,7 +71,7 @@ impl Worker {
         }))
     }
 
-    /// Runs a function of the `query` option. In edition 3 it gets the object itself, with its getters and methods.
+    /// Runs a function of the `query` option. In a workflow or an actor it gets the object itself, with its getters and methods.
     fn call_query(
         &self,
         program: &Program,
@@ -81,7 +81,7 @@ impl Worker {
     ) -> Result<Data, ScriptError> {
         if let Some(tasks) = self.tasks.as_deref()
             && host.context.semantics.has_live_values()
-            && program.edition().has_workflows()
+            && program.rules().has_workflows()
             && let Some((_, state)) = tasks.states().next()
         {
             let query = QueryCode::InPlace(&tasks.image, state, function, arguments);

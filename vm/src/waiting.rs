@@ -76,8 +76,8 @@ impl Worker {
             Some(tasks) => tasks.wait_state(),
             None => self.tree_wait_state(),
         };
-        // Before edition 3, a worker of another program looks like a service.
-        let is_to_run = |call: &Call| call.request.is_none() || !program.edition().has_workflows();
+        // To a tree or a stored async `act`, a worker of another program looks like a service.
+        let is_to_run = |call: &Call| call.request.is_none() || !program.rules().has_workflows();
         let awaits_runs = match self.tasks.as_deref() {
             Some(tasks) if !is_queued => tasks.calls().any(is_to_run),
             _ => state >= WaitState::Calling,

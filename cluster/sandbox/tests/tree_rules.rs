@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use sandbox::{Address, Event, InjectedMessage, Namespace, NoServices, Sandbox, Settings};
 use vm::migration::{AcceptedRisks, Plan};
 use vm::program::Content;
-use vm::{BuildLimits, Data, Edition, Intent, Limits, Program, Semantics};
+use vm::stored::Rules;
+use vm::{BuildLimits, Data, Intent, Limits, Program, Semantics};
 
 /// Removes each message that it receives from its list, and prints what is left.
 const QUEUE: &str = "export const Queue = act(() => withState(() => [{ id: 1 }, { id: 2 }], queue =>
@@ -25,7 +26,7 @@ fn compile(addition: &str) -> Program {
 }
 
 /// Returns a program as an earlier release stores it: without the rules of its trees, and in an earlier edition.
-fn as_stored(program: &Program, edition: Edition) -> Program {
+fn as_stored(program: &Program, edition: Rules) -> Program {
     let mut content = Content {
         code: program.code().clone(),
         workers: program.workers().cloned().collect(),
@@ -34,7 +35,7 @@ fn as_stored(program: &Program, edition: Edition) -> Program {
     let operands = &mut content.workers[0].code.operands;
     operands.truncate(operands.len() - 3);
     if let Some(standard) = &mut content.code.standard {
-        standard.edition = edition;
+        standard.rules = edition;
     }
     Program::new(content, &Limits::default()).unwrap()
 }
@@ -81,14 +82,14 @@ fn a_tree_is_neither_a_workflow_nor_an_actor_and_accepts_no_guessable_placeholde
     for program in ["", CLASS, WORKFLOW].map(compile) {
         let tree = program.worker("Queue").unwrap();
         assert!(tree.is_tree() && !program.is_workflow(tree) && !program.is_actor("Queue"));
-        assert_eq!(program.edition_of("Queue"), Edition::First);
+        assert_eq!(program.rules_of("Queue"), Rules::Edition1);
         assert!(!program.accepts_guessable_placeholders());
     }
 }
 
 #[test]
 fn a_stored_tree_keeps_its_rules() {
-    let program = as_stored(&compile(CLASS), Edition::First);
+    let program = as_stored(&compile(CLASS), Rules::Edition1);
     assert!(program.accepts_guessable_placeholders());
     let mut sandbox = deployed(&program);
     assert_eq!(send(&mut sandbox, r#"{"id":1}"#), ["2"]);
@@ -113,9 +114,9 @@ fn a_held_upgrade_runs_a_restricted_tree_as_the_last_release_does_and_refuses_a_
 fn a_running_tree_migrates_from_any_program_to_any_new_one() {
     let new = ["", CLASS, WORKFLOW].map(compile);
     let stored = [
-        as_stored(&new[0], Edition::First),
-        as_stored(&new[1], Edition::First),
-        as_stored(&new[1], Edition::Second),
+        as_stored(&new[0], Rules::Edition1),
+        as_stored(&new[1], Rules::Edition1),
+        as_stored(&new[1], Rules::Edition2),
     ];
     for old in stored.iter().chain(&new) {
         for new in new.iter().filter(|it| it.hash() != old.hash()) {

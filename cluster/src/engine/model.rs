@@ -144,8 +144,8 @@ impl Program for ModelProgram {
         false
     }
 
-    fn edition(&self) -> vm::Edition {
-        vm::Edition::First
+    fn rules(&self) -> vm::stored::Rules {
+        vm::stored::Rules::default()
     }
 
     fn is_fatal(&self, _: &str, _: &Thrown, _: &Limits, _: Semantics) -> bool {

@@ -139,7 +139,7 @@ impl Program for Script {
             class: worker.class().is_some(),
             is_async: worker.is_async(),
             workflow: self.0.is_workflow(worker),
-            preserves_values: self.0.edition().preserves_values() && worker.is_async(),
+            preserves_values: self.0.rules().preserves_values() && worker.is_async(),
         })
     }
 
@@ -151,8 +151,8 @@ impl Program for Script {
         self.0.is_standard()
     }
 
-    fn edition(&self) -> vm::Edition {
-        self.0.edition()
+    fn rules(&self) -> vm::stored::Rules {
+        self.0.rules()
     }
 
     fn is_mixed(&self) -> bool {

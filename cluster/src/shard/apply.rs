@@ -109,7 +109,7 @@ impl Shard {
             Command::EffectDone(done) if self.workers.routing.records.uses_dispatchers() => {
                 commands::service_report::apply_legacy(&mut self.workers, done)
             }
-            Command::EffectDone(done) => super::legacy::effect_done::apply(&mut self.workers, done),
+            Command::EffectDone(done) => super::stored::effect_done::apply(&mut self.workers, done),
             Command::ServiceReport(report) => {
                 commands::service_report::apply(&mut self.workers, report)
             }

@@ -2,9 +2,9 @@
 //!
 //! A shard stores its error messages in failures, dead letters, history and the outcomes of gateway requests, and
 //! scripts can read some of them. They are part of the state hash, so a released text must never change. To reword a
-//! message, add it to [`Wording`] and keep its old text in [`legacy`]. Messages that all versions share stay inline.
+//! message, add it to [`Wording`] and keep its old text in [`stored`]. Messages that all versions share stay inline.
 
-pub(crate) mod legacy;
+pub(crate) mod stored;
 #[cfg(test)]
 mod tests;
 
@@ -19,7 +19,7 @@ pub(crate) fn of(semantics: Semantics) -> &'static dyn Wording {
     if semantics.uses_revised_messages() {
         &Current
     } else {
-        &legacy::Legacy
+        &stored::Earlier
     }
 }
 
@@ -27,7 +27,7 @@ struct Current;
 
 impl Wording for Current {}
 
-/// The texts of stored messages. The default methods return the current texts, and [`legacy`] overrides all of them.
+/// The texts of stored messages. The default methods return the current texts, and [`stored`] overrides all of them.
 pub(crate) trait Wording {
     fn key_required(&self, name: &Address) -> String {
         format!("{name} is not the address of an instance; add a key, as in {name}/KEY")

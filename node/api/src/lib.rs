@@ -24,7 +24,6 @@ mod replay;
 mod runs;
 mod schedules;
 mod services;
-mod stored;
 mod user_tokens;
 
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
@@ -46,6 +45,7 @@ pub use dead_letters::{
     DeadLetterCounts, DeadLetterFilter, DeadLetterGroup, DeadLetterPage, DeadLetterRef,
     DeadLetterView, DeadLettersResult,
 };
+pub use deploys::models::WorkerModel;
 pub use deploys::programs::{
     Accept, ChangedStates, DeployOutcome, DeployRequest, DeployResponse, DeployedWorkerPage,
     DeployedWorkerView, DifferenceView, LintView, MigrateRequest, MigratedView, MovingView,
@@ -53,7 +53,8 @@ pub use deploys::programs::{
     RollbackResponse, SourceFile, StrandedView, WaitView, WorkerView,
 };
 pub use deploys::releases::{ReleasePage, ReleaseView, RollbackRequest};
-pub use deploys::versions::{VersionDetails, VersionPage, VersionView, WorkerKind, WorkerModel};
+pub use deploys::stored::StoredFields;
+pub use deploys::versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 pub use filter::{InstanceFilter, InstanceOrder};
 pub use health::{FailingSubscription, Readiness};
 pub use instances::overview::{
@@ -92,7 +93,6 @@ pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, Sch
 pub use services::{
     ServiceFailure, ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView, socket,
 };
-pub use stored::StoredFields;
 pub use user_tokens::{UserGrant, UserLimits, UserTokenRequest, UserTokenView, ValueGrant};
 
 /// The request header with which the sender of a message announces that it will fetch the reply in a later request.

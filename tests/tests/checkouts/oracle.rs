@@ -38,7 +38,7 @@ impl Counts {
 
     /// Asserts that the workload has met the faults and the deploys. A single seed can miss them.
     pub(crate) fn assert_coverage(&self) {
-        assert!(!self.0.is_empty(), "no seed has run edition 3");
+        assert!(!self.0.is_empty(), "no seed has run workflows");
         for (situation, count) in &self.0 {
             assert!(*count > 0, "no {situation}: {self:?}");
         }

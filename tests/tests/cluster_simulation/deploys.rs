@@ -85,7 +85,7 @@ impl Deploys {
     pub(crate) fn step(&mut self, machines: &[Machine]) -> bool {
         let number = self.versions.len();
         if !self.is_pending && number <= DEPLOYS_MAX && self.random.below(DEPLOY_EVERY_MS) == 0 {
-            let has_checkouts = self.versions[0].edition().has_workflows();
+            let has_checkouts = self.versions[0].rules().has_workflows();
             let program = (self.compile)(&release(&self.script, has_checkouts, number));
             self.versions.push(Arc::new(program));
             self.is_pending = true;
@@ -144,7 +144,7 @@ async fn deploy(groups: &Groups, versions: &[Arc<Program>]) -> Option<u64> {
     });
     everywhere(groups, activate).await?;
     let mut migrated = 0;
-    let has_actors = new.edition().has_workflows();
+    let has_actors = new.rules().has_workflows();
     let mut workers = MIGRATED.to_vec();
     if has_actors {
         workers.extend(checkouts::ACTORS);

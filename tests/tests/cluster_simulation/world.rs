@@ -196,7 +196,7 @@ impl World {
         }
     }
 
-    /// Creates the founding machines for a scenario of edition 3. They have not started.
+    /// Creates the founding machines for a scenario of workflows. They have not started.
     pub(crate) fn without_workload(seed: u64) -> Self {
         let mut random = Random::new(seed);
         let mut shape = Shape::new(seed, &mut random, Bug::None);

@@ -9,7 +9,7 @@ use tests::cluster::{CommandOutput, HttpClient, Node, Response, repository, trou
 use tests::wait::{TIMEOUT, until};
 
 /// Has workers of async `act`. Their sources are in `tests/released/workers/edition-2`.
-const ASYNC_ACT: &str = "format-5-semantics-6/edition-2-killed.tar.xz";
+pub(crate) const ASYNC_ACT: &str = "format-5-semantics-6/edition-2-killed.tar.xz";
 /// Has workflows and actors that retry functions. Their sources are in `tests/released/workers/edition-3`.
 const RETRIED_FUNCTIONS: &str = "format-5-semantics-6/edition-3-killed.tar.xz";
 
@@ -26,7 +26,7 @@ export const Invoice = workflow(async () => { await bill(); });
 "#;
 
 /// A node that runs on a copy of released data.
-struct Stored {
+pub(crate) struct Stored {
     node: Node,
     _directory: TempDir,
 }
@@ -36,7 +36,7 @@ impl Stored {
         Stored::open_folder(archive, "./node-1", &[])
     }
 
-    fn open_folder(archive: &str, folder: &str, flags: &[&str]) -> Stored {
+    pub(crate) fn open_folder(archive: &str, folder: &str, flags: &[&str]) -> Stored {
         let directory = tempfile::tempdir().unwrap();
         unpack(archive, folder, directory.path());
         std::fs::rename(directory.path().join(folder), directory.path().join("data")).unwrap();
@@ -58,7 +58,7 @@ impl Stored {
         }
     }
 
-    fn http(&self) -> HttpClient {
+    pub(crate) fn http(&self) -> HttpClient {
         self.node.http()
     }
 

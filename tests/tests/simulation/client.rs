@@ -15,7 +15,7 @@ use crate::simulation::{CLUSTER, SHARDS, scripts};
 
 pub(crate) const ACCOUNTS: u64 = 6;
 
-/// The workers that take the transfers of seeds without edition 3. Half of the transfers go to the model worker.
+/// The workers that take the transfers of seeds without workflows. Half of the transfers go to the model worker.
 pub(crate) const EARLIER_WORKERS: [&str; 6] = [
     scripts::TILL,
     "AsyncTill",

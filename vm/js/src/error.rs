@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::codes::{self, CANCELLED, ErrorCode};
 use crate::data::{Data, FunctionIndex};
-use crate::legacy_messages::{Corruption, revised};
 use crate::limits::{Limit, Limits};
 use crate::semantics::Semantics;
 use crate::source::diagnostic::Diagnostic;
 use crate::source::{Sources, Span};
+use crate::stored::messages::{Corruption, revised};
 
 /// An error of a script, with a stable code and a script stack.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -5,8 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::legacy_messages;
 use crate::semantics::Semantics;
+use crate::stored::messages;
 
 macro_rules! limits {
     (
@@ -98,7 +98,7 @@ impl Limit {
         if semantics.uses_revised_messages() {
             self.message(limits)
         } else {
-            legacy_messages::limit(self.of(limits), self.unit(), self.name())
+            messages::limit(self.of(limits), self.unit(), self.name())
         }
     }
 

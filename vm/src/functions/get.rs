@@ -9,9 +9,9 @@ use js::codes::{self, ErrorCode};
 use js::data::Data;
 use js::data::value::Value;
 use js::error::Trap;
-use js::legacy_messages::revised;
 use js::machine::Machine;
 use js::machine::freeze::Purpose;
+use js::stored::messages::revised;
 
 impl RunHost<'_> {
     /// Starts tracking which sources a reactive function reads.

@@ -16,11 +16,11 @@ use js::codes;
 use js::data::value::{HostRef, Value};
 use js::data::{Address, Data, Symbolic};
 use js::error::Trap;
-use js::legacy_messages::revised;
 use js::limits::{Limit, Limits};
 use js::machine::Machine;
 use js::machine::host::{Host, Misuse};
 use js::semantics::Semantics;
+use js::stored::messages::revised;
 use js::text::Text;
 
 /// The script API functions that are available during a turn, in `HostRef::index` order.

@@ -9,8 +9,8 @@ use crate::program::WorkerDefinition;
 use js::codes;
 use js::data::{Data, describe};
 use js::error::ScriptError;
-use js::legacy_messages::revised;
 use js::semantics::Semantics;
+use js::stored::messages::revised;
 
 /// The labels of an instance, by name.
 pub type Labels = BTreeMap<String, String>;

@@ -104,7 +104,7 @@ impl Program {
     pub fn is_actor(&self, worker: &str) -> bool {
         let is_class =
             |worker: &WorkerDefinition| worker.class().is_some() && !self.is_workflow(worker);
-        self.edition().has_workflows() && self.worker(worker).is_some_and(is_class)
+        self.rules().has_workflows() && self.worker(worker).is_some_and(is_class)
     }
 }
 

@@ -10,8 +10,8 @@ use crate::reactive::{
 use js::data::value::Value;
 use js::data::{Address, Data};
 use js::error::Trap;
-use js::legacy_messages::revised;
 use js::machine::Machine;
+use js::stored::messages::revised;
 use js::text::Text;
 
 /// The sources that are available to one evaluation of a reactive function, and which of them it has read.

@@ -1,4 +1,4 @@
-//! The methods of a class of edition 3, and how calls that were written for another version reach them.
+//! The methods of actors and workflow classes, and how calls that were written for another version reach them.
 //!
 //! Shards deliver calls by these rules, so they are part of the semantics.
 

@@ -144,7 +144,7 @@ pub(super) fn relink(
         .ok_or_else(foreign_plan)?;
     let tasks = worker.tasks.as_deref().ok_or_else(foreign_plan)?;
     // Callers never block a rollback: the shard adapts their calls, or keeps them as dead letters.
-    if old.edition().has_workflows() && plan.reversal.is_none() {
+    if old.rules().has_workflows() && plan.reversal.is_none() {
         let renames = new.interface(name).into_iter().flat_map(|it| it.renames());
         let mut former_names = Vec::new();
         if context.semantics.guards_calls() {

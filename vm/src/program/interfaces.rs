@@ -14,10 +14,10 @@ fn property<'n>(node: &'n HeapNode, name: &str) -> Option<&'n Slot> {
 }
 
 impl Program {
-    /// Returns the calls that a worker accepts, if it is a class of edition 3.
+    /// Returns the calls that a worker accepts, if it is an actor or a workflow class.
     pub fn interface(&self, worker: &str) -> Option<&Interface> {
         let all = self.interfaces.get_or_init(|| {
-            let workers = self.workers().filter(|_| self.edition().has_workflows());
+            let workers = self.workers().filter(|_| self.rules().has_workflows());
             workers
                 .filter_map(|it| Some((it.name.clone(), self.read_interface(it)?)))
                 .collect()

@@ -23,11 +23,11 @@ use js::bytecode::Code;
 use js::bytecode::standard::Standard;
 use js::bytecode::verify::VerifyError;
 use js::data::Data;
-use js::edition::Edition;
 use js::limits::{Limit, Limits};
 use js::machine::memory::MemoryPool;
 use js::semantics::Semantics;
 use js::source::{Source, Sources, Span};
+use js::stored::Rules;
 
 /// The format version, which is the first byte of an encoded program.
 pub const PROGRAM_VERSION: u8 = 3;
@@ -35,8 +35,8 @@ pub const PROGRAM_VERSION: u8 = 3;
 /// The version of a program that uses standard JavaScript. Its [`Standard`] tables follow the content.
 pub const STANDARD_PROGRAM_VERSION: u8 = 4;
 
-/// The version of a standard program that does not have the first edition. Its [`Edition`] follows the tables.
-pub const EDITION_PROGRAM_VERSION: u8 = 5;
+/// The version of a standard program whose [`Rules`] are not the default. They follow the tables.
+pub const RULES_PROGRAM_VERSION: u8 = 5;
 
 /// The version of a large program: the size of its plain encoding, followed by that encoding as an LZ4 block.
 pub const COMPRESSED_PROGRAM_VERSION: u8 = 6;
@@ -268,31 +268,31 @@ impl Program {
 
     /// Returns whether one of the program's workers is a workflow: a run that only a start begins, and that ends.
     pub fn is_workflow(&self, worker: &WorkerDefinition) -> bool {
-        self.edition().has_workflows() && !worker.options.daemon && !worker.is_tree()
+        self.rules().has_workflows() && !worker.options.daemon && !worker.is_tree()
     }
 
-    /// Returns the program's edition. Editions do not affect restricted programs, which all have the first.
-    pub fn edition(&self) -> Edition {
+    /// Returns the rules under which the program was compiled.
+    pub fn rules(&self) -> Rules {
         let standard = self.content.code.standard.as_ref();
-        standard.map_or(Edition::First, |standard| standard.edition)
+        standard.map_or(Rules::default(), |standard| standard.rules)
     }
 
-    /// Returns the edition that one worker follows.
-    pub fn edition_of(&self, worker: &str) -> Edition {
+    /// Returns the rules that one worker follows.
+    pub fn rules_of(&self, worker: &str) -> Rules {
         match self.worker(worker) {
-            Some(worker) if worker.is_tree() => self.edition().of_trees(),
-            _ => self.edition(),
+            Some(worker) if worker.is_tree() => self.rules().of_trees(),
+            _ => self.rules(),
         }
     }
 
     /// Returns whether the program has the runtime of workflows and also a command tree, which needs semantics version 8.
     pub fn is_mixed(&self) -> bool {
-        self.edition().has_workflows() && self.workers().any(WorkerDefinition::is_tree)
+        self.rules().has_workflows() && self.workers().any(WorkerDefinition::is_tree)
     }
 
     /// Returns whether the program is deployed as one of workflows and actors, and not only of command trees.
     pub fn has_workflows(&self) -> bool {
-        self.edition().has_workflows()
+        self.rules().has_workflows()
             && (!self.is_mixed() || self.workers().any(WorkerDefinition::is_async))
     }
 
@@ -323,7 +323,7 @@ impl Program {
         let Some((version, content)) = plain.split_first() else {
             return Err(ProgramError::Malformed("the input is empty".to_owned()));
         };
-        if !matches!(*version, PROGRAM_VERSION..=EDITION_PROGRAM_VERSION) {
+        if !matches!(*version, PROGRAM_VERSION..=RULES_PROGRAM_VERSION) {
             return Err(ProgramError::Version { found: *version });
         }
         let decoded = postcard::take_from_bytes::<Content>(content);
@@ -335,8 +335,8 @@ impl Program {
         if *version >= STANDARD_PROGRAM_VERSION {
             let mut standard: Standard;
             (standard, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
-            if *version == EDITION_PROGRAM_VERSION {
-                (standard.edition, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            if *version == RULES_PROGRAM_VERSION {
+                (standard.rules, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
             }
             content.code.standard = Some(Box::new(standard));
         }
@@ -421,7 +421,7 @@ impl Program {
                     Instruction::UndoRecord { .. } => return true,
                     // Its children are not known, so any saga of the program may be one of theirs.
                     Instruction::RunTasks { .. } => {
-                        return self.edition().imports_api()
+                        return self.rules().imports_api()
                             || self.code().ambients.iter().any(|name| *name == *"saga");
                     }
                     Instruction::ActorRun { worker, .. } if !workers.contains(worker) => {
@@ -464,9 +464,9 @@ impl Program {
 
 fn encode(content: &Content) -> Result<Vec<u8>, ProgramError> {
     let encoded = match &content.code.standard {
-        Some(standard) if standard.edition != Edition::First => postcard::to_extend(
-            &(content, standard, standard.edition),
-            vec![EDITION_PROGRAM_VERSION],
+        Some(standard) if standard.rules != Rules::default() => postcard::to_extend(
+            &(content, standard, standard.rules),
+            vec![RULES_PROGRAM_VERSION],
         ),
         Some(standard) => postcard::to_extend(&(content, standard), vec![STANDARD_PROGRAM_VERSION]),
         None => postcard::to_extend(content, vec![PROGRAM_VERSION]),

@@ -29,7 +29,7 @@ pub(crate) fn explicit_key(worker: &Address, key: &str) -> StepKey {
     StepKey(step_hash(b"own", &[worker.as_bytes(), key.as_bytes()]))
 }
 
-/// Returns the key that a step of edition 3 has named. Services remember these keys, so this function must never change.
+/// Returns the key that a step has named. Services remember these keys, so this function must never change.
 pub(crate) fn recorded_key(salt: Option<super::KeySalt>, name: &str) -> StepKey {
     StepKey(match salt {
         Some(salt) => step_hash(b"recorded", &[name.as_bytes(), &salt.0]),

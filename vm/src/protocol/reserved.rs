@@ -1,4 +1,4 @@
-//! The names and message types through which a run of edition 3 talks to its shard. No worker or method can have them.
+//! The names and message types through which a workflow or an actor talks to its shard. No worker or method can have them.
 
 use js::data::Data;
 use js::data::tagged::Tag;

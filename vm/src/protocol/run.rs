@@ -26,9 +26,9 @@ pub(crate) struct RunCore {
     pub(crate) sagas: Option<Box<SagaRecords>>,
     /// The cause of the start of an async function, if it is not the run itself.
     pub(crate) cause: Option<Cause>,
-    /// Whether the run started in an edition whose explicit keys use that cause in place of a generated address.
+    /// Whether the run started under rules whose explicit keys use that cause in place of a generated address.
     pub(crate) keys_follow_cause: bool,
-    /// `None` in a namespace that is older than semantics version 7. Only edition 3 uses it.
+    /// `None` in a namespace that is older than semantics version 7. Only workflows and actors use it.
     pub(crate) key_salt: Option<KeySalt>,
     /// The renewals of explicit keys, oldest first.
     pub(crate) renewals: Option<std::sync::Arc<Vec<Renewal>>>,

@@ -1,4 +1,4 @@
-//! Copies the sources and live values of edition 3, which arrive intact or are refused.
+//! Copies the sources and live values of workflows and actors, which arrive intact or are refused.
 
 use super::source::{ARGUMENTS, Source};
 use js::codes;
@@ -10,7 +10,7 @@ use js::machine::Machine;
 /// Returns whether the running program follows the rules of this module.
 pub(crate) fn keeps_values_intact(machine: &Machine<'_>) -> bool {
     let standard = machine.code.standard.as_deref();
-    standard.is_some_and(|it| it.edition.has_workflows()) && !machine.state.is_in_tree
+    standard.is_some_and(|it| it.rules.has_workflows()) && !machine.state.is_in_tree
 }
 
 /// Copies a source. Its arguments identify a subscription by their JSON text, so they must survive that conversion.

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use js::codes::ErrorCode;
 use js::data::{Data, ErrorKind, PropertyTable};
 use js::error::ScriptError;
-use js::legacy_messages::revised;
 use js::semantics;
 use js::semantics::Semantics;
+use js::stored::messages::revised;
 
 /// The current value of a source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -2,4 +2,5 @@
 
 mod rules;
 
+pub use js::stored::Rules;
 pub use rules::{SAFE_RULES_EXPORTS, settings_exports};

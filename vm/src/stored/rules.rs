@@ -2,7 +2,7 @@
 //!
 //! Program formats 5 to 7 have no field for them, so a program has them in two generated files of its runtime.
 
-use js::edition::Edition;
+use js::stored::Rules;
 
 use crate::Program;
 
@@ -15,7 +15,7 @@ pub const SAFE_RULES_EXPORTS: &str = r#"{"resendsRequests":true,"canRecall":true
 /// that import it.
 #[must_use]
 pub fn settings_exports(uses_streams: bool, uses_node: bool) -> String {
-    let edition = Edition::Third.number();
+    let edition = Rules::Current.number();
     format!(r#"{{"edition":{edition},"usesStreams":{uses_streams},"usesNode":{uses_node}}}"#)
 }
 
@@ -35,7 +35,7 @@ impl Program {
 
     fn has_setting(&self, setting: &str) -> bool {
         let mut sources = self.sources().iter();
-        self.edition().has_workflows()
+        self.rules().has_workflows()
             && sources.any(|it| it.name == RULES_FILE && it.text.contains(setting))
     }
 }

@@ -1,4 +1,4 @@
-//! The steps of edition 3 that wait for their next try. Each is a sleep with the error that `backoff.ts` has created.
+//! The steps that wait for their next try. Each is a sleep with the error that `backoff.ts` has created.
 
 use super::Tasks;
 use crate::protocol::{BackingOffCall, CallId, recorded_key};

@@ -50,7 +50,7 @@ impl Tasks {
             && matches!(&table.waits[..], [open] if open.kind == wait::SLEEP && is_upgrade(open.promise) == Some(true))
     }
 
-    /// Returns the keys of the writes that edition 3 may have to resend. `Request` in each `records.ts` describes their records.
+    /// Returns the keys of the writes that the runtime may have to resend. `Request` in `retries/records.ts` describes their records.
     pub(crate) fn unsettled_keys(&self, salt: Option<KeySalt>) -> BTreeSet<StepKey> {
         let keys = self.image.nodes().filter_map(|node| {
             let property = |name: &str| Some(&node.properties.get(&name.into())?.value);
@@ -128,7 +128,7 @@ impl Tasks {
         let mut entries: Vec<Unresolved> = calls
             .map(|call| call.unresolved(program, "was in flight"))
             .collect();
-        if program.edition().never_guesses_keys() {
+        if program.rules().never_guesses_keys() {
             let requests = table.ledger.requests.iter();
             let unknown = requests.filter(|sent| sent.needs_report());
             entries.extend(unknown.map(|sent| sent.unresolved(program)));

@@ -16,7 +16,7 @@ use crate::tasks::turn::{Observers, run_tasks};
 use crate::trees::turn::{Run, run_commands};
 use crate::worker::Worker;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 pub use crate::functions::{Labels, RUN_STAGE_NAMES};
 pub use crate::protocol::{Command, Effect, Input, Note, Notes, Outcome, Turn, TurnContext, Used};
@@ -74,7 +74,7 @@ fn turn_by(
             run_all,
         );
     }
-    let input = if definition.options.reactive && program.edition().has_workflows() {
+    let input = if definition.options.reactive && program.rules().has_workflows() {
         input
     } else {
         input.without_tags()
@@ -93,7 +93,7 @@ fn turn_async(
     observers: Observers<'_>,
     run_all: impl FnOnce(&mut Run<'_>) -> Result<End, ScriptError>,
 ) -> Turn {
-    let input = if script.0.edition().preserves_values() {
+    let input = if script.0.rules().preserves_values() {
         input
     } else {
         input.without_tags()
@@ -118,7 +118,7 @@ fn turn_async(
     let Worker { core, tree, .. } = &mut started;
     if core.phase == Phase::New && context.cause.is_some() && has_one_cause {
         core.cause = context.cause;
-        core.keys_follow_cause = script.0.edition().never_guesses_keys();
+        core.keys_follow_cause = script.0.rules().never_guesses_keys();
     }
     let commands = run_commands(script, core, tree, input, context, run_all);
     if !tree.waits_for_tasks() {

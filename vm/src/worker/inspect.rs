@@ -85,7 +85,7 @@ impl Worker {
     pub fn handles_while_suspended(&self, program: &Program, message: &js::data::Data) -> bool {
         let name = message.property("type").and_then(js::data::Data::as_text);
         let definition = program.definition(self.core.definition);
-        let actor = definition.filter(|it| program.edition().has_workflows() && it.options.daemon);
+        let actor = definition.filter(|it| program.rules().has_workflows() && it.options.daemon);
         let concurrent = actor.and_then(|it| it.class()).map(|it| &it.concurrent);
         self.tasks.is_some()
             && concurrent
@@ -100,7 +100,7 @@ impl Worker {
             .is_some_and(crate::tasks::Tasks::awaits_decision)
     }
 
-    /// Returns whether a run that fails on a reply could make the request again. Before edition 3, only a retry can.
+    /// Returns whether a run that fails on a reply could make the request again. In a tree or a stored async `act`, only a retry can.
     pub fn can_repeat_request(&self, program: &Program) -> bool {
         let has_last_try = |tasks: &crate::tasks::Tasks| {
             let mut attempts = tasks.table().attempts.iter();

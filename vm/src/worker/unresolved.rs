@@ -22,7 +22,7 @@ impl Worker {
         if let Some(tasks) = &self.tasks {
             let mut entries = tasks.abandoned(program);
             // A turn that ends a run, or begins to, reports its methods itself.
-            if program.edition().has_workflows()
+            if program.rules().has_workflows()
                 && self.core.phase != crate::protocol::Phase::Ended
                 && tasks.table().ending.is_none()
             {

@@ -9,7 +9,6 @@ pub(crate) mod election;
 mod exchange;
 pub(crate) mod history;
 mod incarnations;
-mod legacy;
 mod meters;
 mod outbox;
 mod pause;
@@ -18,6 +17,7 @@ mod requests;
 mod services;
 mod settings;
 mod splitting;
+mod stored;
 mod timers;
 pub(crate) mod transfer;
 mod withholding;
@@ -265,7 +265,7 @@ impl Leadership {
         let (outputs, emitted) = mpsc::unbounded_channel();
         tasks.spawn(outbox::run(Arc::clone(parts), emitted));
         let (ordered, in_order) = mpsc::unbounded_channel();
-        tasks.spawn(legacy::run_ordered(Arc::clone(parts), in_order));
+        tasks.spawn(stored::run_ordered(Arc::clone(parts), in_order));
         Self {
             parts: Arc::clone(parts),
             tasks,
@@ -302,13 +302,13 @@ impl Leadership {
                 Action::Timer { at_ms } => {
                     self.timer.send_replace(Some(at_ms));
                 }
-                Action::Perform(call) if legacy::is_ordered(&call) => {
+                Action::Perform(call) if stored::is_ordered(&call) => {
                     let _ = self.ordered.send(call);
                 }
                 Action::Perform(call) => {
                     let parts = Arc::clone(&self.parts);
                     let calls = Arc::clone(&self.calls);
-                    self.tasks.spawn(legacy::perform(parts, calls, call));
+                    self.tasks.spawn(stored::perform(parts, calls, call));
                 }
                 Action::Dispatch(mut request) => {
                     // The service receives the sampling decision in the `traceparent` header.

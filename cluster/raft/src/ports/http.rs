@@ -75,7 +75,7 @@ pub struct ReadOptions {
     pub may_stream: bool,
     /// Whether a connection that breaks before the response fails the request even if its method is idempotent.
     pub is_at_most_once: bool,
-    /// Whether headers and redirects follow the Fetch standard, and HTTP/2 is offered, as for `fetch` in edition 3.
+    /// Whether headers and redirects follow the Fetch standard, and HTTP/2 is offered, as for `fetch`.
     pub is_standard: bool,
 }
 

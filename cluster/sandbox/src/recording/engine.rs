@@ -205,7 +205,7 @@ impl Recorded {
             run,
             turns,
             carried_over: None,
-            semantics_min: cluster::replay::oldest_semantics(self.is_standard(), self.edition()),
+            semantics_min: cluster::replay::oldest_semantics(self.is_standard(), self.rules()),
             restoring_turn: None,
             runs: Arc::clone(&self.runs),
         }
@@ -225,8 +225,8 @@ impl Program for Recorded {
         self.script.is_standard()
     }
 
-    fn edition(&self) -> vm::Edition {
-        self.script.edition()
+    fn rules(&self) -> vm::stored::Rules {
+        self.script.rules()
     }
 
     fn is_limited(&self, worker: &str) -> bool {

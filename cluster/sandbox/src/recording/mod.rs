@@ -192,7 +192,7 @@ impl Step {
     /// Returns the semantics version under which `program` replays this step.
     #[must_use]
     pub fn semantics_for(&self, program: &vm::Program) -> Semantics {
-        let oldest = cluster::replay::oldest_semantics(program.is_standard(), program.edition());
+        let oldest = cluster::replay::oldest_semantics(program.is_standard(), program.rules());
         self.recorded_semantics().max(oldest)
     }
 

@@ -166,7 +166,7 @@ impl TestWorker {
     /// # Errors
     /// Fails if a workflow refuses the input, or already has another.
     pub fn start_selected(&mut self, input: Data) -> Result<(), TestError> {
-        if !self.program.edition_of(&self.name).has_workflows() {
+        if !self.program.rules_of(&self.name).has_workflows() {
             if let Some(running) = &mut self.running {
                 running.sandbox.start(&self.program, &running.root, input)?;
             }

@@ -38,7 +38,7 @@ impl Running {
         options: &TestOptions,
     ) -> Result<Running, TestError> {
         let mut running = Running::empty(program, name, options)?;
-        if program.edition_of(name).has_workflows() {
+        if program.rules_of(name).has_workflows() {
             let functions = program.workers().filter(|worker| worker.options.reactive);
             let names = functions.map(|worker| worker.name.clone());
             running

@@ -91,10 +91,10 @@ impl Program for Tested {
             .is_some_and(|script| script.is_limited(worker))
     }
 
-    fn edition(&self) -> vm::Edition {
+    fn rules(&self) -> vm::stored::Rules {
         self.script
             .as_ref()
-            .map(|script| script.edition())
+            .map(|script| script.rules())
             .unwrap_or_default()
     }
 

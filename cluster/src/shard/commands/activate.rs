@@ -109,7 +109,7 @@ fn can_hold(workers: &mut Workers, name: &Address) -> Result<bool, ShardError> {
     }
     let serving = workers.routing.serving(name)?;
     Ok(serving.is_some_and(|(_, program, facts)| {
-        program.edition_of(name.name()).has_workflows() && !facts.workflow
+        program.rules_of(name.name()).has_workflows() && !facts.workflow
     }))
 }
 

@@ -40,7 +40,7 @@ fn mark_due_time(workers: &mut Workers, message: &mut Message) -> Result<(), Sha
         return Ok(());
     }
     let serving = routing.serving(&message.to)?;
-    if serving.is_none_or(|(_, program, _)| program.edition_of(message.to.name()).has_workflows())
+    if serving.is_none_or(|(_, program, _)| program.rules_of(message.to.name()).has_workflows())
         && let Some(marked) = as_retried(&message.body.data().unwrap_or_default())
     {
         message.body.set_data(marked);

@@ -7,7 +7,7 @@ use crate::entries::command::RestartRequest;
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::record::InstanceStatus;
 use crate::shard::{Shard, ShardError};
-use crate::wording::legacy;
+use crate::wording::stored;
 
 pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outcome, ShardError> {
     let target = &request.target;
@@ -15,7 +15,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outco
         let reject = |code: &str, message: String| Ok(Some(Rejection::new(code, message)));
         let wording = workers.routing.records.wording();
         if !workers.routing.records.carries_over() {
-            return reject(codes::SEMANTICS, legacy::restart_unsupported(target));
+            return reject(codes::SEMANTICS, stored::restart_unsupported(target));
         }
         match workers.status_of(target)? {
             None => return reject(codes::UNKNOWN_INSTANCE, wording.no_instance(target)),

@@ -438,7 +438,7 @@ impl Routing {
         }
         let program = self.program_of(instance)?;
         let facts = program.worker(record.address.name());
-        Ok(program.edition_of(record.address.name()).has_workflows()
+        Ok(program.rules_of(record.address.name()).has_workflows()
             && facts.is_some_and(|it| !it.workflow && !it.reactive))
     }
 

@@ -60,7 +60,7 @@ impl Routing {
         if !self.records.semantics.deletes_actors()
             || !self
                 .program(program)?
-                .is_some_and(|it| it.edition_of(worker).has_workflows())
+                .is_some_and(|it| it.rules_of(worker).has_workflows())
         {
             return Ok(false);
         }

@@ -252,7 +252,7 @@ impl Workers {
         if self
             .routing
             .program_of(&instance)?
-            .edition_of(&instance.record.worker)
+            .rules_of(&instance.record.worker)
             .never_guesses_keys()
             && let Some(run) = instance.run.as_ref()
         {

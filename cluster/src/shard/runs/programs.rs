@@ -17,7 +17,8 @@ use crate::entries::outcome::Rejection;
 use crate::keys::{self, decode};
 use crate::message::ProgramId;
 use crate::program::storage;
-use crate::program::{check_mixed, check_semantics, invalid};
+use crate::program::stored::check_semantics;
+use crate::program::{check_mixed, invalid};
 use crate::query::NameChanges;
 use crate::record::{NameRecord, Tick};
 use crate::shard::{Routing, ShardError};
@@ -72,7 +73,7 @@ impl Programs {
         semantics: Semantics,
     ) -> Result<ProgramId, Rejection> {
         let program = self.engine.load(bytes).map_err(|reason| invalid(&reason))?;
-        check_semantics(program.is_standard(), program.edition(), semantics)?;
+        check_semantics(program.is_standard(), program.rules(), semantics)?;
         check_mixed(program.is_mixed(), semantics)?;
         let id = ProgramId(*blake3::hash(bytes).as_bytes());
         self.cache(id, program);

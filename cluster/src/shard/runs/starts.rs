@@ -114,7 +114,7 @@ impl Workers {
         };
         if let Some((_, last)) = existing
             .as_ref()
-            .filter(|(_, last)| program.edition_of(&last.record.worker).never_guesses_keys())
+            .filter(|(_, last)| program.rules_of(&last.record.worker).never_guesses_keys())
         {
             self.routing
                 .pass_on_renewals(&last.record, &mut spawn.config)?;

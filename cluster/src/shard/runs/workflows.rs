@@ -1,4 +1,4 @@
-//! The rules for the workflows of edition 3: only a start begins a run, a key has one run, and any worker can await it.
+//! The rules for workflows: only a start begins a run, a key has one run, and any worker can await it.
 //!
 //! A request for the result waits in the mailbox until the run has ended. A run whose input was refused does not count,
 //! so its key can be started again.

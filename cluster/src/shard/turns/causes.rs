@@ -52,7 +52,7 @@ impl Records {
             let round = self.hold_round(Work::Run(&spawn.child))?;
             spawn.config.set_cause(in_round(first, round));
         }
-        // A run of an earlier edition needs the salt if it migrates.
+        // A run of a stored async `act` needs the salt if it migrates.
         if facts.is_async
             && let Some(salt) = self.key_salt(spawn.child.namespace())
         {
@@ -115,7 +115,7 @@ impl Routing {
             return Ok(false);
         }
         let serving = self.serving(to)?;
-        Ok(serving.is_some_and(|(_, program, _)| program.edition_of(to.name()).records_steps()))
+        Ok(serving.is_some_and(|(_, program, _)| program.rules_of(to.name()).records_steps()))
     }
 
     /// Ends the round of an instance that is being removed, if another run could have the same cause.

@@ -135,7 +135,7 @@ impl Routing {
     ) -> Result<bool, ShardError> {
         let program = self.program_of(instance)?;
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
-        Ok(facts.class && !facts.workflow && program.edition().keeps_fields_on_cancel())
+        Ok(facts.class && !facts.workflow && program.rules().keeps_fields_on_cancel())
     }
 
     /// Resolves an address to an instance. In the shard that owns the name, an address without a key means the

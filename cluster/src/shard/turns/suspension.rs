@@ -87,7 +87,7 @@ impl Workers {
     }
 
     /// Resumes a run if it is suspended. The kept input is delivered at once, so that the operator sees its result.
-    /// A run of edition 3 first receives the operator's decision, which may be `null`.
+    /// A workflow or an actor first receives the operator's decision, which may be `null`.
     pub(crate) fn end_suspension(
         &mut self,
         address: &Address,
@@ -107,7 +107,7 @@ impl Workers {
         let has_steps = self
             .routing
             .program_of(&instance)?
-            .edition_of(&instance.record.worker)
+            .rules_of(&instance.record.worker)
             .records_steps();
         let decision = match self.routing.records.kept_input(&instance.record)? {
             Some(KeptInput::Refusal) => Body::from_data(vm::Data::text(vm::reserved::REVIVED)),
@@ -184,7 +184,7 @@ impl Routing {
             || instance.record.holds_inputs()
                 && self
                     .program_of(instance)?
-                    .edition_of(&instance.record.worker)
+                    .rules_of(&instance.record.worker)
                     .awaits_calls_before_undos();
         let record = &mut *instance.record;
         record.is_paused = false;

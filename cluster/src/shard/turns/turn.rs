@@ -296,7 +296,7 @@ impl Workers {
         let spans = std::mem::take(&mut ran.remarks.spans.ended);
         self.routing.records.export_spans(&instance.record, spans);
         let mut done = self.perform(instance, trigger, std::mem::take(&mut ran.effects), log)?;
-        done.hash = crate::engine::legacy::marked_hash(done.hash, &ran.remarks);
+        done.hash = crate::engine::stored::marked_hash(done.hash, &ran.remarks);
         let mut notes = ran.console.clone();
         notes.append(&mut ran.remarks.notes);
         notes.extend_from_slice(&ran.remarks.unresolved);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::SourceFile;
+use crate::{SourceFile, WorkerModel};
 
 /// The versions of a worker.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -57,36 +57,6 @@ pub struct VersionDetails {
     pub queries: Vec<String>,
     /// The names of the handlers of a class.
     pub handlers: Vec<String>,
-}
-
-/// The programming model of a worker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum WorkerModel {
-    /// A workflow.
-    Workflow,
-    /// An actor.
-    Actor,
-    /// A command tree.
-    Tree,
-    /// A reactive function.
-    Reactive,
-    /// An async function or a class of `act`, which only a stored program can have.
-    StoredAsync,
-}
-
-impl WorkerModel {
-    /// Returns whether the worker is a workflow or an actor, which perform their side effects in recorded steps.
-    #[must_use]
-    pub fn has_steps(self) -> bool {
-        matches!(self, WorkerModel::Workflow | WorkerModel::Actor)
-    }
-
-    /// Returns whether the worker is an async function or a class.
-    #[must_use]
-    pub fn is_async(self) -> bool {
-        self.has_steps() || self == WorkerModel::StoredAsync
-    }
 }
 
 /// How a worker is written.

@@ -377,7 +377,7 @@ impl Deployment {
         }
         if follower.is_actor() {
             self.offer_upgrade(follower, |old| {
-                old.edition_of(follower.name.name()).has_workflows()
+                old.rules_of(follower.name.name()).has_workflows()
             })
             .await?;
         } else if each.is_loop {

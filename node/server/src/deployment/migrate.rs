@@ -148,7 +148,7 @@ impl Follower {
 }
 
 pub(super) fn defines_actor(program: &Program, worker: &str) -> bool {
-    program.edition_of(worker).has_workflows()
+    program.rules_of(worker).has_workflows()
         && program
             .worker(worker)
             .is_some_and(|it| !program.is_workflow(it))

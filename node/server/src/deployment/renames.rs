@@ -149,7 +149,7 @@ impl Deployment {
                         "{before} becomes {after}, and keeps its instances; both names reach them"
                     )
                 }));
-            } else if each.program.edition_of(&worker.name).has_workflows()
+            } else if each.program.rules_of(&worker.name).has_workflows()
                 && !each.program.is_workflow(worker)
                 && let Ok(contents) = self.contents_of(namespace, &worker.name).await
                 && contents.has_held_times
@@ -233,7 +233,7 @@ impl Deployment {
     ) -> Result<Option<String>, GatewayError> {
         if names.is_deployed(&worker.name)
             || is_declared_new(worker)
-            || !each.program.edition_of(&worker.name).has_workflows()
+            || !each.program.rules_of(&worker.name).has_workflows()
         {
             return Ok(None);
         }
@@ -246,7 +246,7 @@ impl Deployment {
             }
             let old = self.program_by(namespace, &name, id).await;
             let is_other_kind = old.is_some_and(|old| {
-                old.edition_of(&name).has_workflows()
+                old.rules_of(&name).has_workflows()
                     && old
                         .worker(&name)
                         .is_some_and(|it| old.is_workflow(it) != each.program.is_workflow(worker))

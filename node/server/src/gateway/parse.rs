@@ -28,7 +28,7 @@ impl Gateway {
             && self
                 .deployed(to)
                 .await
-                .is_some_and(|it| it.edition_of(to.name()).has_workflows())
+                .is_some_and(|it| it.rules_of(to.name()).has_workflows())
         {
             return self.read_json(bytes, vm::Data::from_plain_json);
         }

@@ -98,7 +98,7 @@ impl Gateway {
         let lineage = self.lineage(name, new).await?;
         let way = lineage.way_back(ProgramId(old.hash().0));
         // Other workers reverse a deploy only in `troupe rollback`.
-        let way = way.filter(|_| accepted.back || new.edition_of(name.name()).has_workflows());
+        let way = way.filter(|_| accepted.back || new.rules_of(name.name()).has_workflows());
         accepted.back |= way.is_some();
         let system = self.system();
         let semantics = system.semantics;

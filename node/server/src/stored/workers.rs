@@ -10,7 +10,7 @@ pub(crate) fn is_async_act(program: &Program, worker: &WorkerDefinition) -> bool
 
 /// Returns whether the steps of a worker record their requests and answers.
 pub(crate) fn records_steps(program: &Program, worker: &str) -> bool {
-    program.edition_of(worker).records_steps()
+    program.rules_of(worker).records_steps()
 }
 
 pub(crate) fn model(program: &Program, worker: &WorkerDefinition) -> WorkerModel {
@@ -31,14 +31,14 @@ pub(crate) fn model(program: &Program, worker: &WorkerDefinition) -> WorkerModel
 pub(crate) fn survives_cancel(program: &Program, worker: &WorkerDefinition) -> bool {
     worker.class().is_some()
         && !program.is_workflow(worker)
-        && program.edition().keeps_fields_on_cancel()
+        && program.rules().keeps_fields_on_cancel()
 }
 
 pub(crate) fn stored_fields(program: &Program, name: &str) -> StoredFields {
     StoredFields {
         edition: program
             .has_unsafe_rules(name)
-            .then(|| program.edition().number()),
+            .then(|| program.rules().number()),
     }
 }
 

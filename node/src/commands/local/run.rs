@@ -195,7 +195,7 @@ fn prepare(
             // An unknown worker is reported when the run is created.
             let worker = sandbox::run::named_worker(program, arguments.worker.as_deref());
             let parse = if program
-                .edition_of(&worker.unwrap_or_default())
+                .rules_of(&worker.unwrap_or_default())
                 .has_workflows()
             {
                 vm::Data::from_plain_json

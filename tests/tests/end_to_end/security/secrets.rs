@@ -71,18 +71,24 @@ fn scan(directory: &Path) -> std::io::Result<Vec<String>> {
 /// Starts a node that has the secret `bank`, with these rules for the namespace. Returns it with an admin's token.
 pub(super) fn start_with_secret(directory: &Path, namespace: &str) -> (Cluster, String) {
     let own = directory.join("secrets");
-    let mut command = std::process::Command::new(troupe_binary());
-    command.args(["secrets", "new"]).arg(&own);
-    let token = run(command.args(["--admin", "ann"])).expect_code(0).stdout;
-    let rules = std::fs::read_to_string(own.join("access.toml")).unwrap();
-    let rules = format!("{rules}\n[namespace.default]\n{namespace}\n");
-    std::fs::write(own.join("access.toml"), rules).unwrap();
-    std::fs::write(own.join("bank"), SECRET).unwrap();
+    let token = create_secrets(&own, namespace);
     let cluster = Cluster::single(&Options {
         settings: format!("secrets = {own:?}\n"),
         ..Options::default()
     });
     (cluster, token)
+}
+
+/// Creates a directory with the secret `bank` and these rules for the default namespace. Returns a token of its admin.
+pub(super) fn create_secrets(own: &Path, namespace: &str) -> String {
+    let mut command = std::process::Command::new(troupe_binary());
+    command.args(["secrets", "new"]).arg(own);
+    let token = run(command.args(["--admin", "ann"])).expect_code(0).stdout;
+    let rules = std::fs::read_to_string(own.join("access.toml")).unwrap();
+    let rules = format!("{rules}\n[namespace.default]\n{namespace}\n");
+    std::fs::write(own.join("access.toml"), rules).unwrap();
+    std::fs::write(own.join("bank"), SECRET).unwrap();
+    token
 }
 
 #[test]

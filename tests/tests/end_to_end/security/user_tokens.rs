@@ -8,7 +8,8 @@ use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
 use super::access::{start_secured, token};
-use super::secrets::{SECRET, start_with_secret};
+use super::secrets::{SECRET, create_secrets, start_with_secret};
+use crate::stored_programs::{ASYNC_ACT, Stored};
 
 const KEY: &str = "0123456789abcdef0123456789abcdef";
 
@@ -63,15 +64,19 @@ fn a_token_is_never_wider_than_its_issuer() {
 
 #[test]
 fn a_program_with_guessable_placeholders_needs_consent() {
-    const OLD: &str = "export const Old = act(() => waitFor(m => m.end));";
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, admin) = start_with_secret(directory.path(), "secrets = { bank = {} }");
-    let (node, secrets) = (cluster.any().http(), directory.path().join("secrets"));
-    enable_and_issue(&node, &secrets, &admin);
-    let files = json!({ "files": [{ "name": "old.js", "source": OLD }] });
-    post(&node, "/v1/programs", &admin, &files).expect(200);
+    let secrets = directory.path().join("secrets");
+    let admin = create_secrets(&secrets, "secrets = { bank = {} }");
+    std::fs::write(secrets.join("user-tokens.key"), KEY).unwrap();
+    let flags = ["--secrets", secrets.to_str().unwrap()];
+    let stored = Stored::open_folder(ASYNC_ACT, "./node-1", &flags);
+    let node = stored.http();
     let refused = issue(&node, &admin, &adding_to("Board")).expect(403);
-    assert!(refused.text.contains("`Old`"), "{}", refused.text);
+    assert!(
+        refused.text.contains("accept_guessable_placeholders"),
+        "{}",
+        refused.text
+    );
 
     let rules = std::fs::read_to_string(secrets.join("access.toml")).unwrap();
     let consent = "[user_tokens]\naccept_guessable_placeholders = [\"default\"]\n";
@@ -98,6 +103,10 @@ fn a_callers_text_does_not_select_a_secret() {
     let (cluster, admin) = start_with_secret(directory.path(), &rules);
     let node = cluster.any().http();
     let files = json!({ "files": [{ "name": "forward.js", "source": FORWARD }] });
+    post(&node, "/v1/programs", &admin, &files).expect(200);
+    // A tree needs no consent either.
+    let tree = "export const Tree = act(() => waitFor(m => m.end));";
+    let files = json!({ "files": [{ "name": "tree.js", "source": tree }] });
     post(&node, "/v1/programs", &admin, &files).expect(200);
     enable_and_issue(&node, &directory.path().join("secrets"), &admin);
 

@@ -1,4 +1,4 @@
-//! Lists the keyed steps of a program of edition 3, so that a deploy can notice that one has been renamed.
+//! Lists the keyed steps of a program, so that a deploy can notice that one has been renamed.
 //!
 //! A step counts as keyed unless its options visibly lack a key. Names are followed through constants and helpers.
 

@@ -307,10 +307,10 @@ impl<'a> Scanner<'_, 'a> {
             self.note(callee, Usage::Called(count));
         }
         let mut function = callee;
-        if let Some(member) = callee.get_member_expr() {
-            if matches!(member.static_property_name(), Some("apply" | "call")) {
-                function = member.object();
-            }
+        if let Some(member) = callee.get_member_expr()
+            && matches!(member.static_property_name(), Some("apply" | "call"))
+        {
+            function = member.object();
         }
         let is_trivial = match arguments {
             [Argument::StringLiteral(text)] => {

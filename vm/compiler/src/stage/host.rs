@@ -13,9 +13,9 @@ use vm::text::Text;
 
 use super::commands;
 use super::misuse;
-use super::names::AMBIENT;
 use super::tables::{Action, AddressSpec, Kind, OperandSpec, RefSpec, WaitSpec, host};
 use super::{Stage, current_span, timers};
+use crate::syntax::TREE_NAMES;
 use crate::trees::UnmatchedPolicy;
 
 /// Describes a function of the scheduler in the terms of the API, which calls some of them internally.
@@ -96,7 +96,7 @@ impl<'p> Stage<'_, 'p> {
 
 impl<'p> Host<'p> for Stage<'_, 'p> {
     fn ambient(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
-        let index = AMBIENT.iter().position(|known| *name == **known);
+        let index = TREE_NAMES.iter().position(|known| *name == **known);
         index
             .map(|index| host(Kind::Function, index))
             .ok_or_else(|| {
@@ -124,7 +124,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
             }
             _ => {}
         }
-        if !AMBIENT.iter().any(|known| *name == **known) {
+        if !TREE_NAMES.iter().any(|known| *name == **known) {
             return Err(self.unavailable(machine, name));
         }
         let function = self.ambient(machine, name)?;
@@ -150,7 +150,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         let index = callee.index() as usize;
         match Kind::of(callee) {
             Some(Kind::Function) => {
-                let name = AMBIENT.get(index).copied();
+                let name = TREE_NAMES.get(index).copied();
                 let result = commands::call(self, machine, name, arguments, span);
                 result.or_else(|trap| self.placeholder(name.unwrap_or_default(), trap, span))
             }

@@ -92,7 +92,7 @@ pub(super) fn noun<'p>(stage: &Stage<'_, 'p>, value: HostRef) -> String {
     let tables = stage.tables.borrow();
     let noun = match Kind::of(value) {
         Some(Kind::Function) => {
-            let name = super::names::AMBIENT
+            let name = crate::syntax::TREE_NAMES
                 .get(value.index() as usize)
                 .copied()
                 .unwrap_or_default();

@@ -181,7 +181,7 @@ fn compile_once(
         compile_graph(
             &graph,
             import_errors.clone(),
-            &names::ScriptApi(names::AMBIENT),
+            &names::ScriptApi(crate::syntax::TREE_NAMES),
             limits,
             false,
         )

@@ -4,9 +4,6 @@ use super::misuse::tree_counterpart;
 use crate::functions::Names;
 use crate::syntax::{ApiUse, HELPERS, TREE_NAMES, TREE_ONLY};
 
-/// The functions that the build stage implements.
-pub(super) const AMBIENT: &[&str] = TREE_NAMES;
-
 /// The names of workflows and actors that a script is most likely to use without importing anything.
 const IMPORTED: [&str; 9] = [
     "actor", "emit", "remote", "service", "sleep", "state", "step", "until", "workflow",

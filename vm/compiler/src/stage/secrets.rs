@@ -63,7 +63,7 @@ fn names_in_data(data: &Data, names: &mut BTreeSet<String>) {
     names.extend(name.map(|it| it.to_string_lossy()));
     match data {
         Data::Object(object) => {
-            (object.properties().iter()).for_each(|(_, it)| names_in_data(it, names))
+            (object.properties().iter()).for_each(|(_, it)| names_in_data(it, names));
         }
         Data::Array(array) => array.items().iter().for_each(|it| names_in_data(it, names)),
         _ => {}

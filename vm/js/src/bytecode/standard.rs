@@ -5,8 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::edition::Edition;
 use crate::source::Span;
+use crate::stored::Rules;
 
 /// The parts of a program that uses standard JavaScript.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -19,9 +19,9 @@ pub struct Standard {
     pub statements: Vec<Statement>,
     /// The encoded [`Base`](crate::image::Base). It is empty until the build stage has run.
     pub base: Vec<u8>,
-    /// The program's edition, which follows these tables in format 5.
+    /// The program's rules, which follow these tables in format 5.
     #[serde(skip)]
-    pub edition: Edition,
+    pub rules: Rules,
 }
 
 impl Standard {
@@ -29,7 +29,7 @@ impl Standard {
     #[must_use]
     pub fn current() -> Standard {
         Standard {
-            edition: Edition::LATEST,
+            rules: Rules::Current,
             ..Standard::default()
         }
     }

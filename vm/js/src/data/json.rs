@@ -55,7 +55,7 @@ impl Data {
         exact::parse_exact_json(text, limits, true)?.without_reserved_keys()
     }
 
-    /// Like `from_exact_json`, for a worker of edition 3, to which no key is special.
+    /// Like `from_exact_json`, for a workflow or an actor, to which no key is special.
     pub fn from_plain_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
         exact::parse_exact_json(text, limits, false)
     }

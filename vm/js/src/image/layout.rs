@@ -110,7 +110,7 @@ pub mod scope {
     pub const CANCELLATION: usize = 1;
     /// The values of `AsyncLocalStorage`, if the scope sets them.
     pub const CONTEXT: usize = 2;
-    /// In edition 3, the runtime's record of the run, handler, step or saga that the scope stands for.
+    /// The runtime's record of the run, handler, step or saga that the scope stands for.
     pub const TASK: usize = 3;
     /// In the handler of a user's message, the identity of that user as JSON.
     pub const USER: usize = 4;

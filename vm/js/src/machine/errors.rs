@@ -11,10 +11,10 @@ use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::{CallSites, ScriptError, StackFrame, Trap, TrapKind};
 use crate::heap::{HeapObject, ObjectKind};
 use crate::image::Class;
-use crate::legacy_messages::revised;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::source::lines::Lines;
+use crate::stored::messages::revised;
 use crate::text::Text;
 
 impl<'p> Machine<'p> {

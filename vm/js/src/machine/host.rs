@@ -7,10 +7,10 @@ use crate::codes;
 use crate::data::value::{HostRef, Value};
 use crate::data::{Address, Data, Symbolic};
 use crate::error::Trap;
-use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::semantics;
 use crate::semantics::Semantics;
+use crate::stored::messages::revised;
 use crate::text::Text;
 
 /// An invalid use of a build-stage value, such as a command or a ref.

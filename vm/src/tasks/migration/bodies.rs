@@ -117,7 +117,7 @@ pub(super) fn resolved_token(code: &Code, instruction: Instruction) -> Option<St
     })
 }
 
-/// Returns whether a module variable is the export `state` of `troupe`, which is the function of earlier editions.
+/// Returns whether a module variable is the export `state` of `troupe`, which is a built-in function.
 fn is_imported_state(code: &Code, variable: u32) -> bool {
     let standard = code.standard.as_deref();
     let declared = standard.and_then(|it| it.variables.get(variable as usize));

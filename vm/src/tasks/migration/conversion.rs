@@ -1,4 +1,4 @@
-//! Checks that the `migrate` function of a class of edition 3 has lost no data by an oversight.
+//! Checks that the `migrate` function of an actor or a workflow class has lost no data by an oversight.
 //!
 //! The check compares the values of each instance, so a conversion that does no harm needs no decision.
 
@@ -57,7 +57,7 @@ impl<'a> ConversionCheck<'a> {
         context: &TurnContext<'_>,
     ) -> Option<Self> {
         let (migrate, version) = plan.conversion.filter(|_| {
-            context.semantics.initialises_in_migrations() && new.program.edition().has_workflows()
+            context.semantics.initialises_in_migrations() && new.program.rules().has_workflows()
         })?;
         let former = old.roots(before.1).1.and_then(|id| old.function_of(id));
         // This runs for each instance, and the texts are cheaper to compare.

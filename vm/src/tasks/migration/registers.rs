@@ -132,7 +132,7 @@ impl<'a> Place<'a> {
         let constant = |variable| self.script.constant(variable);
         let Some(term) = self.initialiser(variable) else {
             // The first parameter of a workflow is its input.
-            let takes_self = is_main && !self.script.unit.program.edition().has_workflows();
+            let takes_self = is_main && !self.script.unit.program.rules().has_workflows();
             return (takes_self && variable.slot == 0).then_some(Source::Itself);
         };
         match &term.kind {

@@ -178,7 +178,7 @@ fn change(
     };
     let converter = converter(script, migrate)
         .ok_or_else(|| unsupported("has a `migrate` function that uses local variables"))?;
-    if script.unit.program.edition().has_workflows()
+    if script.unit.program.rules().has_workflows()
         && !accepted.shape
         && let Some(function) = migrate_function(script, new)
     {

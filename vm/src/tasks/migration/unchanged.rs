@@ -16,8 +16,8 @@ type Pasts = BTreeMap<(u32, u32), u64>;
 
 pub(super) fn plan(scripts: [&Script<'_>; 2], plan: &TaskPlan) -> Unchanged {
     let [old, new] = scripts;
-    // Another edition gives the same code another meaning.
-    if old.unit.program.edition() != new.unit.program.edition() {
+    // Other rules give the same code another meaning.
+    if old.unit.program.rules() != new.unit.program.rules() {
         return Unchanged::default();
     }
     let class = old.worker.class();

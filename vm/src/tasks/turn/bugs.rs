@@ -1,4 +1,4 @@
-//! Decides which errors suspend a run in edition 2: exceeded limits, and engine errors that their turn does not catch.
+//! Decides which errors suspend a run: exceeded limits, and engine errors that their turn does not catch.
 //!
 //! Only the turn that throws such an error can be rolled back to a state that a fix can continue from. A `finally`
 //! block, a saga or a promise without a listener therefore cannot carry the error into a later turn.
@@ -11,7 +11,7 @@ use js::image::layout::scope;
 /// The effect of a bug in one turn.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OnBug {
-    /// It is an ordinary error, as in edition 1. A run that is being cancelled must be able to end.
+    /// It is an ordinary error, as in the oldest stored programs. A run that is being cancelled must be able to end.
     Throw,
     /// It rejects the turn's message, because one bad message must not stop a daemon.
     Reject,
@@ -21,7 +21,7 @@ pub(super) enum OnBug {
 impl OnBug {
     #[inline]
     pub(super) fn of(setting: &Setting<'_>, input: &Input) -> OnBug {
-        if !setting.program.edition().suspends_on_bugs() {
+        if !setting.program.rules().suspends_on_bugs() {
             return OnBug::Throw;
         }
         let Some(tasks) = setting.tasks else {

@@ -15,7 +15,7 @@ use js::image::{Class, Slot};
 use js::machine::standard::Completion;
 use js::semantics::Semantics;
 
-/// Returns the options of `call` in editions 1 and 2.
+/// Returns the options of `call` in a stored async `act`.
 fn known_options(semantics: Semantics) -> &'static [&'static str] {
     if semantics.shares_services() {
         &[
@@ -81,7 +81,7 @@ impl<'p> Scheduler<'_, 'p> {
             to,
             terms,
         )?;
-        if policy.is_some() && self.setting.program.edition().aborts_timed_out_attempts() {
+        if policy.is_some() && self.setting.program.rules().aborts_timed_out_attempts() {
             call.number |= CallId::ABORTS_ATTEMPTS;
         }
         if request.is_some() && self.records_releases() {

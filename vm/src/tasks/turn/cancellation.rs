@@ -19,7 +19,7 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn cancel_self(&mut self) -> Result<(), Trap> {
         self.report_cancelled_methods();
         if self.setting.class.is_some()
-            && self.edition().keeps_fields_on_cancel()
+            && self.rules().keeps_fields_on_cancel()
             && !self.setting.is_workflow()
         {
             return self.cancel_handlers();
@@ -265,7 +265,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Lets the runtime ask an operator before a run or a handler ends without its remaining undos.
     fn report_stuck_undos(&mut self, scope: Option<HeapId>) -> Result<Option<Step<'p>>, Trap> {
         if !self.machine.semantics.resends_requests()
-            || !self.edition().records_steps()
+            || !self.rules().records_steps()
             || self.changes.has_reported_stuck
             || scope.is_some_and(|id| self.machine.node(id).word != scope::HANDLER)
             || self.can_wake()

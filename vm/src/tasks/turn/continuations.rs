@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use super::legacy::division;
+use super::stored::division;
 use super::turn_budget::TurnBudget;
 use super::{Abort, Scheduler, Setting, Step};
 use crate::protocol::{End, Input, reserved};
@@ -260,7 +260,7 @@ impl<'p> Scheduler<'_, 'p> {
             let obstacle = self.obstacle_to_division(backlog);
             let may_extend = match obstacle {
                 Some(Obstacle::NoTurnLeft) => false,
-                Some(Obstacle::FirstTurnOfMethod) => self.edition().has_workflows(),
+                Some(Obstacle::FirstTurnOfMethod) => self.rules().has_workflows(),
                 Some(Obstacle::PendingError) => true,
                 None => backlog.is_extended,
             };
@@ -270,7 +270,7 @@ impl<'p> Scheduler<'_, 'p> {
                         && *it == Obstacle::PendingError
                         && self.machine.can_engine_errors_be_caught())
                 });
-                let is_explained = divides_all && self.edition().has_workflows();
+                let is_explained = divides_all && self.rules().has_workflows();
                 self.backlog().obstacle = obstacle.filter(|_| is_explained);
                 // Without a renewal of its limits, a turn that continues fails if it needs more.
                 return obstacle.is_some();

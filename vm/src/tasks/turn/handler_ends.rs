@@ -80,7 +80,7 @@ impl<'p> Scheduler<'_, 'p> {
         call: CallId,
         from: Address,
     ) -> Result<Step<'p>, Abort> {
-        if !self.edition().cancels_called_handlers() {
+        if !self.rules().cancels_called_handlers() {
             return self.note(Note::Ignored);
         }
         let caller = Caller::Worker(call, from);

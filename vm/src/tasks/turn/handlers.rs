@@ -40,7 +40,7 @@ pub(super) struct Invocation<'p> {
     /// The sender and the message, if there is no caller.
     message: Option<(Option<Address>, Data)>,
     is_exclusive: bool,
-    /// In edition 3, the message's property `schedule`. The runtime then checks the arguments and calls the method.
+    /// The message's property `schedule`. The runtime then checks the arguments and calls the method.
     schedule: Option<Value<'p>>,
     /// The function of the runtime that does so.
     entry_point: &'static str,
@@ -168,13 +168,13 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(arguments)
     }
 
-    /// Returns the property `schedule` in edition 3. A due time is not validated, so only the actor itself can send one.
+    /// Returns the property `schedule`. A due time is not validated, so only the actor itself can send one.
     fn schedule_of(
         &mut self,
         body: &Data,
         sender: Option<&Address>,
     ) -> Result<Option<Value<'p>>, Abort> {
-        if !self.edition().has_workflows() {
+        if !self.rules().has_workflows() {
             return Ok(None);
         }
         let is_trusted = sender == Some(&self.setting.core.identity.address)
@@ -238,7 +238,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Returns whether the texts of errors speak of workflows and methods.
     pub(super) fn uses_workflow_terms(&self) -> bool {
-        self.edition().has_workflows() && self.machine.semantics.uses_workflow_terms()
+        self.rules().has_workflows() && self.machine.semantics.uses_workflow_terms()
     }
 
     fn no_handler(&mut self, class: &ClassOptions, name: Option<&Text>) -> Result<Value<'p>, Trap> {
@@ -430,8 +430,8 @@ impl<'p> Scheduler<'_, 'p> {
         error: &Value<'p>,
         mut message: Option<FailedMessage>,
     ) -> Result<(), Abort> {
-        // In edition 3, the runtime has decided that the caller should get this error.
-        if self.edition().has_workflows() {
+        // In a workflow or an actor, the runtime has decided that the caller should get this error.
+        if self.rules().has_workflows() {
             self.changes.answered_error = error.as_node();
         } else {
             self.check_bug(error)?;

@@ -193,7 +193,7 @@ impl<'p> Host<'p> for TaskHost<'_> {
         fresh: Value<'p>,
     ) -> Completion<'p> {
         if self.setting.context.semantics.resends_requests()
-            && self.setting.program.edition().records_steps()
+            && self.setting.program.rules().records_steps()
             && self.changes.try_borrow().is_ok()
         {
             let is_one_way = self.schedule(machine, |it| it.is_in_one_way_method());

@@ -175,7 +175,7 @@ impl<'p> Scheduler<'_, 'p> {
             Some(key) => Intent::Step(key.key),
             None => Intent::Send,
         };
-        let is_one_way = self.edition().discards_one_way_answers() && to != Target::Outbox;
+        let is_one_way = self.rules().discards_one_way_answers() && to != Target::Outbox;
         let intent = if is_one_way { intent.one_way() } else { intent };
         let effect = Effect::Send {
             to,

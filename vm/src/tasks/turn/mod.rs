@@ -3,18 +3,16 @@
 //! A turn delivers its input, and then alternates between the job queue and the [`Scheduler`] until neither has work.
 //! It works on copies of the table and of the nodes that it writes, so a trap leaves the run unchanged.
 
-mod attempts;
 mod bugs;
 mod calls;
 mod cancellation;
+mod causes;
 mod continuations;
-mod draining;
 mod errors;
 mod handler_ends;
 mod handlers;
 mod host;
 mod keys;
-mod legacy;
 mod messages;
 mod methods;
 mod module_timers;
@@ -31,6 +29,7 @@ mod scheduler;
 mod searches;
 mod spans;
 mod states;
+mod stored;
 mod streams;
 mod timeouts;
 mod timers;
@@ -61,10 +60,10 @@ use js::data::Data;
 use js::data::value::{HeapId, Value};
 use js::error::{ScriptError, Trap};
 use js::image::{Flags, Image, Intrinsic};
-use js::legacy_messages::Corruption;
 use js::limits::{Limit, Limits};
 use js::machine::Machine;
 use js::machine::host::Host;
+use js::stored::messages::Corruption;
 
 use bugs::OnBug;
 use continuations::Backlog;
@@ -73,7 +72,7 @@ use scheduler::Scheduler;
 use states::Inheritance;
 use timeouts::{Timeout, Withdrawal};
 
-pub(crate) use keys::{is_hashed_header, is_key_header};
+pub(crate) use stored::{is_hashed_header, is_key_header};
 pub(crate) use tracer::Tracer;
 
 /// The size of an image whose collection is covered by the fixed cost of a turn.
@@ -147,7 +146,7 @@ struct Changes {
     on_bug: OnBug,
     /// The error for which the runtime has asked to undo the turn and suspend the run.
     bug: Option<Box<ScriptError>>,
-    /// The error with which a method of edition 3 has ended. It is no longer on its way to a handler.
+    /// The error with which a method has ended. It is no longer on its way to a handler.
     answered_error: Option<HeapId>,
     /// The run's unresolved side effects, if the turn has changed them.
     unresolved: Option<Vec<Unresolved>>,
@@ -335,7 +334,7 @@ pub(crate) fn run_tasks(
     observers: Observers<'_>,
 ) -> Turn {
     match input {
-        Input::Timer { timer } if script.0.edition().records_steps() => {
+        Input::Timer { timer } if script.0.rules().records_steps() => {
             timeouts::run_timer(observers, |withdrawal| {
                 let input = Input::Timer { timer };
                 run_once(script, core, tasks, input, context, observers, withdrawal)
@@ -553,7 +552,7 @@ fn start<'p>(
     let config = machine.thaw(&core.config)?;
     let context = machine.object_of([("config", config), ("outbox", outbox)])?;
     let arguments = [itself, Value::Node(context)];
-    let has_workflows = host.setting.program.edition().has_workflows();
+    let has_workflows = host.setting.program.rules().has_workflows();
     host.schedule(machine, |scheduler| scheduler.begin(input, context));
     module_timers::start(machine)?;
     let started = match host.setting.class {

@@ -1,4 +1,4 @@
-//! The operations on which `vm/runtime/api` builds edition 3. Its `natives.d.ts` describes each of them.
+//! The operations on which `vm/runtime/api` builds workflows and actors. Its `natives.d.ts` describes each of them.
 
 use super::Scheduler;
 

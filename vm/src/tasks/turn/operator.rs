@@ -148,7 +148,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Continues the steps that wait for an operator. Only the one whose error was shown gets the decision.
     pub(super) fn resume(&mut self, decision: &Data) -> Result<Step<'p>, Abort> {
         if decision.as_text().is_some_and(|it| *it == *REVIVED) {
-            if self.edition().records_steps() {
+            if self.rules().records_steps() {
                 return Ok(self.runtime_callback("revived")?);
             }
             self.renew_attempts();

@@ -65,7 +65,7 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(options)
     }
 
-    /// Reads the options of a request. In edition 3 they come from the runtime, which adds what its steps know.
+    /// Reads the options of a request. In a workflow or an actor they come from the runtime, which adds what its steps know.
     pub(super) fn request_options(
         &mut self,
         owner: &str,
@@ -76,7 +76,7 @@ impl<'p> Scheduler<'_, 'p> {
             "key", "step", "isUndo", "isResent", "once", "timeout", "retry", "progress",
             "priority", "result", "sends",
         ];
-        if !self.edition().records_steps() {
+        if !self.rules().records_steps() {
             return Ok((self.options(owner, value, known)?, Recorded::default()));
         }
         let options = self.options(owner, value, RECORDED)?;

@@ -19,7 +19,7 @@ const CODE: usize = wait::DETAIL;
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn records_releases(&self) -> bool {
-        self.machine.semantics.records_releases() && self.edition().records_steps()
+        self.machine.semantics.records_releases() && self.rules().records_steps()
     }
 
     /// Implements the operation `recall`.

@@ -14,7 +14,7 @@ pub(super) struct Label {
     pub(super) span: Option<Box<SpanContext>>,
 }
 
-/// The metadata that the runtime of edition 3 attaches to a request, besides the name of its key.
+/// The metadata that the runtime attaches to a request, besides the name of its key.
 #[derive(Default)]
 pub(super) struct Recorded {
     pub(super) step: Option<String>,

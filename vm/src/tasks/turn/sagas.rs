@@ -1,7 +1,7 @@
 //! The records behind `saga`, whose control flow is in the runtime's `tasks.ts`, and the reports of unresolved steps.
 //!
 //! A step that was undone needs a new key if it runs again. A step in doubt that was not undone must keep its key.
-//! Edition 2 knows which undo belongs to a step (see `steps`). Otherwise [`is_undone`] infers that from their targets.
+//! A stored `step` knows its undo (see `stored::steps`). Otherwise [`is_undone`] infers that from their targets.
 //! Without evidence, a step keeps its key and is reported, because a new key could charge twice unnoticed.
 //!
 //! # Example
@@ -420,7 +420,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Records that a call has ended without a definite reply. Outside a saga, only a cancelled run reports it.
     pub(super) fn report_in_doubt(&mut self, call: &Call, reason: &str) {
         let sent = self.request_of(call);
-        if sent.is_some() && self.reports_from_ledger() || self.edition().records_steps() {
+        if sent.is_some() && self.reports_from_ledger() || self.rules().records_steps() {
             return;
         }
         let target = sent.and_then(|sent| self.saga_target(&sent.target));

@@ -15,12 +15,12 @@ use js::codes;
 use js::codes::CANCELLED;
 use js::data::Data;
 use js::data::value::{HeapId, Value};
-use js::edition::Edition;
 use js::error::{ScriptError, Trap};
 use js::image::layout::{coroutine, promise, scope, wait};
 use js::image::{Class, Flags, HeapNode};
 use js::machine::Machine;
 use js::machine::standard::Event;
+use js::stored::Rules;
 
 /// The number of unhandled rejections that a run remembers, and that one turn notes.
 const REJECTIONS_MAX: usize = 16;
@@ -45,8 +45,8 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
-    pub(super) fn edition(&self) -> Edition {
-        self.setting.program.edition()
+    pub(super) fn rules(&self) -> Rules {
+        self.setting.program.rules()
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
@@ -246,9 +246,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
-    /// Handles an error that has not passed through the worker's function, where edition 3 tells bugs from refusals.
+    /// Handles an error that has not passed through the worker's function, where the runtime tells bugs from refusals.
     pub(super) fn fail_callback(&mut self, thrown: &Value<'p>) -> Result<Step<'p>, Abort> {
-        if self.edition().has_workflows() {
+        if self.rules().has_workflows() {
             self.request_bug(thrown);
             self.check_requested_bug()?;
         }

@@ -257,7 +257,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
-    /// Names the running undo, if it has no name yet. In edition 3, the runtime begins its task under the step's name.
+    /// Names the running undo, if it has no name yet. The runtime begins its task under the step's name.
     pub(super) fn name_undo_task(&mut self, scope: HeapId, name: &Text) {
         if let Some(mut recorder) = self
             .recorder()

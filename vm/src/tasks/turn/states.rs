@@ -88,7 +88,7 @@ impl<'p> Scheduler<'_, 'p> {
             ));
         };
         let can_revert =
-            self.machine.semantics.reverses_migrations() && self.edition().has_workflows();
+            self.machine.semantics.reverses_migrations() && self.rules().has_workflows();
         let known = ["as", "version", "migrate", "revert"];
         let options = self.options("state", options, &known[..3 + usize::from(can_revert)])?;
         if let Some(revert) = options

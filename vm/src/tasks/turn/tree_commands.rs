@@ -7,7 +7,7 @@ use super::Setting;
 
 /// Returns whether the worker lacks even those functions of trees that stored async workers share with them.
 pub(super) fn has_no_tree_functions(setting: &Setting<'_>) -> bool {
-    setting.program.edition().has_workflows() && setting.context.semantics.runs_mixed_programs()
+    setting.program.rules().has_workflows() && setting.context.semantics.runs_mixed_programs()
 }
 
 /// Returns the error for calling a function of command trees.

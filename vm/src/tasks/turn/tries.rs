@@ -85,7 +85,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Returns the try in which a timer was set, if that has a clock, and for how long the clock has been held.
     fn clock_of(&self, terms: HeapId) -> Option<(HeapId, f64)> {
-        if !self.machine.semantics.resends_requests() || !self.edition().records_steps() {
+        if !self.machine.semantics.resends_requests() || !self.rules().records_steps() {
             return None;
         }
         let scope = self.machine.node(terms).slot(wait::SCOPE).as_node();

@@ -1,7 +1,7 @@
 //! [`TurnBudget`]: the number of turns after which jobs that keep causing others count as an endless loop.
 
 use super::Setting;
-use super::legacy::division;
+use super::stored::division;
 use crate::protocol::Input;
 
 /// The number of turns that jobs get without earning any.

@@ -87,7 +87,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     fn may_preserve(&self, name: &str) -> bool {
-        self.setting.program.edition().preserves_values() && !name.starts_with(OUTBOX_PREFIX)
+        self.setting.program.rules().preserves_values() && !name.starts_with(OUTBOX_PREFIX)
     }
 
     /// Adds the thrown value to the failure of a child.
@@ -104,7 +104,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Adds the thrown value to the `plain` value of a failure, if that lacks a part of it.
     pub(super) fn with_thrown(&mut self, plain: Data, thrown: &Value<'p>) -> Result<Data, Trap> {
-        if !self.setting.program.edition().preserves_values() {
+        if !self.setting.program.rules().preserves_values() {
             return Ok(plain);
         }
         let copy = self.machine.freeze_tagged(thrown);

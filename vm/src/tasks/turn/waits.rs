@@ -111,12 +111,12 @@ impl<'p> Scheduler<'_, 'p> {
         options: Value<'p>,
     ) -> Completion<'p> {
         let data = match source.as_node() {
-            _ if self.edition().has_workflows() => copy_source(self.machine, &source)?,
+            _ if self.rules().has_workflows() => copy_source(self.machine, &source)?,
             Some(_) => self.normalise(&source)?,
             None => Data::Undefined,
         };
         if Source::read(&data).ok().and_then(subscription).is_none() {
-            let message = if self.edition().has_workflows() {
+            let message = if self.rules().has_workflows() {
                 "`waitForValue` needs `queryOf(…)` or a reactive function with its arguments; to wait for a time, use `sleep`"
             } else {
                 "`waitForValue` needs a reactive function applied to its arguments, or `stateOf(address, name)`"

@@ -1,4 +1,4 @@
-//! Starts the workflows and actors of edition 3, and ends a workflow that is a class when its `run` has finished.
+//! Starts the workflows and actors, and ends a workflow that is a class when its `run` has finished.
 //!
 //! `run` is a concurrent handler without a caller. It stays in the table after its end, which gives the run's outcome.
 
@@ -19,7 +19,7 @@ impl<'p> Scheduler<'_, 'p> {
                 scope,
             )));
         }
-        if self.edition().has_workflows() && self.changes.inheritance.is_some() {
+        if self.rules().has_workflows() && self.changes.inheritance.is_some() {
             return Ok(self.runtime_callback("restarted")?);
         }
         Ok(Step::Continue)

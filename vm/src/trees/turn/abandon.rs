@@ -12,7 +12,7 @@ use crate::commands::instruction::BlockIndex;
 use crate::protocol::{End, Note, PendingExit};
 use crate::trees::{Branch, Slot, Wait};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 /// Returns the failure for which a saga of the branch is running its undos, if any.
 fn failure_in(branch: &mut Branch) -> Option<&mut Option<Box<ScriptError>>> {

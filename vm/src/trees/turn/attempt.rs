@@ -13,8 +13,8 @@ use js::codes;
 use js::codes::CANCELLED;
 use js::data::Data;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::machine::is_truthy;
+use js::stored::messages::Corruption;
 
 #[derive(Clone, Copy)]
 enum Handling {

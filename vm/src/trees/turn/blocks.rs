@@ -9,8 +9,8 @@ use crate::commands::instruction::{BlockIndex, OperandIndex};
 use crate::protocol::PendingExit;
 use crate::trees::Slot;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::machine::is_truthy;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Enters a block, with its value if it has one.

@@ -11,7 +11,7 @@ use crate::protocol::Effect;
 use crate::trees::{Branch, Slot, Wait};
 use js::data::Data;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 /// Returns the address associated with a stack value: a spawned child, or the sender of a received message.
 pub(super) fn address_in(slot: &Slot) -> Data {

@@ -10,7 +10,7 @@ use crate::protocol::{CallId, Effect, End, Intent, Note, RequestOptions, Target}
 use crate::trees::{CallRequest, PendingCall, Slot, Wait};
 use js::data::{Address, Data};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Sends a request and waits for the reply.

@@ -15,7 +15,7 @@ use crate::trees::{Wait, awaited};
 use js::codes::CANCELLED;
 use js::data::{Address, Data};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Cancels the awaited children on a branch's stack from position `first`.

@@ -10,7 +10,7 @@ use crate::trees::{PendingCall, Slot, Wait};
 use js::codes;
 use js::data::{Address, Data, ErrorData};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Starts a child, and enters the block that holds its address and its result.

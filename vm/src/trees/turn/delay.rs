@@ -9,9 +9,9 @@ use crate::protocol::{Effect, End, Note, timestamps};
 use crate::trees::Wait;
 use js::codes;
 use js::error::ScriptError;
-use js::legacy_messages::{Corruption, revised};
 use js::limits::DELAY_MAX_MS;
 use js::semantics::Semantics;
+use js::stored::messages::{Corruption, revised};
 
 impl Run<'_> {
     /// Sets a timer and waits for it.

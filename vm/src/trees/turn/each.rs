@@ -8,8 +8,8 @@ use crate::trees::{Slot, item_of};
 use js::codes;
 use js::data::Data;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::machine::freeze::Purpose;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Enters a loop over an array, or skips it if the array is empty.

@@ -13,9 +13,9 @@ use crate::protocol::PendingExit;
 use crate::trees::{Branch, RequestTracker, Slot, Wait};
 use js::data::Data;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::limits::Limit;
 use js::machine::freeze::Purpose;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Enters the block of a concurrent `forEach`. The `ItemsJoin` instruction that follows starts the items.

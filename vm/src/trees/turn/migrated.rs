@@ -12,8 +12,8 @@ use crate::trees::{CallRequest, Slot, Wait};
 use js::codes;
 use js::data::Data;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::machine::freeze::Purpose;
+use js::stored::messages::Corruption;
 
 /// An open block whose value must be initialised or converted to complete a migration.
 #[derive(Clone, Copy, Debug)]

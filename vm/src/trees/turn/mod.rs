@@ -47,10 +47,10 @@ use crate::protocol::{
 };
 use js::data::{Address, Data};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::limits::Limit;
 use js::machine::memory::Memory;
 use js::semantics::Semantics;
+use js::stored::messages::Corruption;
 
 pub(crate) use commit::run_commands;
 pub(crate) use migrated::PendingBlock;

@@ -14,10 +14,10 @@ use js::codes;
 use js::data::value::Value;
 use js::data::{Address, Data, PropertyTable, Symbolic, describe};
 use js::error::ScriptError;
-use js::legacy_messages::{Corruption, revised};
 use js::limits::Limit;
 use js::machine::freeze::Purpose;
 use js::machine::host::Host;
+use js::stored::messages::{Corruption, revised};
 
 /// Returns whether a constant is usable as it is, without replacing placeholders such as `self` with addresses. A
 /// function always is, because it replaces the placeholders in its captures when it runs.

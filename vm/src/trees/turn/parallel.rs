@@ -11,7 +11,7 @@ use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::protocol::PendingExit;
 use crate::trees::{Branch, Shared, Wait};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Opens a branch for each block, and waits for them.

@@ -16,8 +16,8 @@ use crate::trees::Wait;
 use js::data::Data;
 use js::data::value::Value;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::limits::Limit;
+use js::stored::messages::Corruption;
 
 impl<'a> Run<'a> {
     /// Computes the function for the first time.

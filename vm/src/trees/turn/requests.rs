@@ -12,7 +12,7 @@ use crate::trees::{OpenCall, Slot, step_id_of};
 use js::codes;
 use js::data::{Data, ErrorData};
 use js::error::ScriptError;
-use js::legacy_messages::revised;
+use js::stored::messages::revised;
 
 /// The maximum number of backoffs that count towards the deadline of a call.
 const BACKOFFS_MAX: u32 = 1_000;

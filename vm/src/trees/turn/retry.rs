@@ -13,8 +13,8 @@ use crate::protocol::{End, NEVER, RequestOptions, is_no_reply, retry_after_ms};
 use crate::trees::{CallRequest, PendingCall, Wait};
 use js::data::{Data, ErrorData};
 use js::error::ScriptError;
-use js::legacy_messages::revised;
 use js::semantics::Semantics;
+use js::stored::messages::revised;
 
 fn timeout_message(semantics: Semantics) -> String {
     revised!(semantics, reply_timeout(), "timed out waiting for a reply")

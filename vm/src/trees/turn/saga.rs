@@ -9,7 +9,7 @@ use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::protocol::{End, Note, StepKey, Unresolved, UnresolvedKind};
 use crate::trees::{Slot, Undo};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     pub(super) fn enter_saga(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {

@@ -9,7 +9,7 @@ use crate::trees::Slot;
 use js::data::value::Value;
 use js::data::{Address, Data};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Starts a child, and enters the block that holds its address.

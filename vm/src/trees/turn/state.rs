@@ -8,9 +8,9 @@ use crate::commands::instruction::{BlockIndex, BlockKind, Handle, OperandIndex};
 use crate::trees::Slot;
 use js::data::Data;
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::limits::Limit;
 use js::machine::freeze::Purpose;
+use js::stored::messages::Corruption;
 
 impl Run<'_> {
     /// Enters a state block with the value inherited from the previous run, or else with the initialiser's result.

@@ -11,8 +11,8 @@ use crate::trees::{Slot, Wait};
 use js::codes;
 use js::data::{Address, Data};
 use js::error::ScriptError;
-use js::legacy_messages::{Corruption, revised};
 use js::machine::is_truthy;
+use js::stored::messages::{Corruption, revised};
 
 impl Run<'_> {
     /// Subscribes to a source and waits for a matching value.

@@ -17,8 +17,8 @@ use crate::trees::{Branch, Shared, Slot, Wait};
 use js::codes;
 use js::data::{Address, Data};
 use js::error::ScriptError;
-use js::legacy_messages::Corruption;
 use js::machine::is_truthy;
+use js::stored::messages::Corruption;
 
 /// Returns whether a branch is waiting for a message.
 fn listens(branch: &Branch) -> bool {

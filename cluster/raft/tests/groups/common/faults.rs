@@ -80,8 +80,8 @@ impl Program for FaultyProgram {
         self.inner.is_standard()
     }
 
-    fn edition(&self) -> vm::Edition {
-        self.inner.edition()
+    fn rules(&self) -> vm::stored::Rules {
+        self.inner.rules()
     }
 
     fn is_fatal(

@@ -12,8 +12,8 @@ use crate::payments::driver::ENTRY;
 /// The number of stored scripts.
 const SCRIPTS: u64 = 2;
 
-fn stored(files: BTreeMap<String, String>) -> Program {
-    Sources::files(ENTRY, files).program("retried-functions")
+fn stored(files: &BTreeMap<String, String>) -> Program {
+    Sources::files(ENTRY, files.clone()).program("retried-functions")
 }
 
 #[test]

@@ -48,7 +48,7 @@ pub(super) struct World {
 }
 
 /// Turns the files of a script into a program.
-pub(super) type Compile = fn(BTreeMap<String, String>) -> Program;
+pub(super) type Compile = fn(&BTreeMap<String, String>) -> Program;
 
 /// How a test gets its programs.
 #[derive(Clone, Copy)]
@@ -59,8 +59,8 @@ pub(super) struct Programs {
     pub fixed: Compile,
 }
 
-pub(super) fn compile(files: BTreeMap<String, String>) -> Program {
-    compiler::compile_files(driver::ENTRY, &files, &BuildLimits::default())
+pub(super) fn compile(files: &BTreeMap<String, String>) -> Program {
+    compiler::compile_files(driver::ENTRY, files, &BuildLimits::default())
         .unwrap_or_else(|error| panic!("{}\n{:?}", files[driver::ENTRY], error.diagnostics))
         .program
 }
@@ -123,8 +123,8 @@ impl World {
         let mut world = World {
             sandbox: Sandbox::empty(settings, bank).unwrap(),
             programs: [
-                (programs.first)(files(&script)),
-                (programs.fixed)(files(&fixed.replace("=> {", "=> { String();"))),
+                (programs.first)(&files(&script)),
+                (programs.fixed)(&files(&fixed.replace("=> {", "=> { String();"))),
             ],
             orders,
             backup: None,

@@ -107,7 +107,7 @@ fn the_corpus_has_every_version_of_its_scripts() {
             let script = Script::generate(seed, edition, PROGRAMS_PER_SEED);
             for version in Version::ALL {
                 let program = version.program(&script, LATEST);
-                assert_eq!(program.edition().number(), edition);
+                assert_eq!(program.rules().number(), edition);
             }
         }
     }

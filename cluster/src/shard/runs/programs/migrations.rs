@@ -3,7 +3,7 @@
 //! An instance is migrated completely or not at all. Afterwards its mailbox is offered again from the first message,
 //! and any backoff ends, because the new program may fix the failure. A suspended run stays suspended.
 //!
-//! Actors of edition 3 follow [`routes`]. For other runs, the shard stores the command, and tries again when a run calls
+//! Actors follow [`routes`]. For other runs, the shard stores the command, and tries again when a run calls
 //! `upgrade()` or a handler of a class finishes. Before semantics version 7, actors also followed that command.
 
 mod routes;
@@ -306,7 +306,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Returns whether an instance is an actor of edition 3 that runs another program than the deployed one.
+    /// Returns whether an instance is an actor that runs another program than the deployed one.
     pub(in crate::shard) fn is_outdated_actor(
         &mut self,
         record: &InstanceRecord,

@@ -24,7 +24,7 @@ struct StepCache(Mutex<BTreeMap<ProgramId, BTreeMap<String, KeyedSteps>>>);
 
 impl StepCache {
     fn of(&self, program: &Program, worker: &str) -> KeyedSteps {
-        if !program.edition_of(worker).has_workflows() {
+        if !program.rules_of(worker).has_workflows() {
             return KeyedSteps::new();
         }
         let mut programs = self.0.lock();

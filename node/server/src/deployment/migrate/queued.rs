@@ -9,7 +9,7 @@ use crate::gateway::GatewayError;
 use crate::gateway::queries::migration_check::MigrationTarget;
 
 fn has_queue(program: &Program, worker: &str) -> bool {
-    program.edition_of(worker).has_workflows()
+    program.rules_of(worker).has_workflows()
         && program.worker(worker).is_some_and(|it| it.has_limit())
 }
 

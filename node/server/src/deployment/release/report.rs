@@ -104,7 +104,7 @@ impl Deploy {
         let mut workflows = BTreeMap::new();
         for each in self.programs.iter().filter(|it| it.is_return) {
             for worker in each.program.workers() {
-                let is_actor = each.program.edition_of(&worker.name).has_workflows()
+                let is_actor = each.program.rules_of(&worker.name).has_workflows()
                     && !each.program.is_workflow(worker);
                 let is_child = !system
                     .names

@@ -21,7 +21,7 @@ impl Gateway {
         let has_methods = program
             .worker(to.name())
             .is_some_and(|it| it.class().is_some());
-        if !has_methods || !program.edition().has_workflows() {
+        if !has_methods || !program.rules().has_workflows() {
             return Err(GatewayError::BadRequest(format!(
                 "`{}` is neither an actor nor a workflow class, so a page cannot call it",
                 to.name()

@@ -254,7 +254,7 @@ impl Inspection {
             return Ok(false);
         };
         let program = self.gateway.program(view.program, instance).await?;
-        Ok(program.edition_of(&view.worker).has_workflows()
+        Ok(program.rules_of(&view.worker).has_workflows()
             && !run.is_workflow(&program)
             && !run.has_running_handler()
             && view.display_status() == DisplayStatus::Waiting

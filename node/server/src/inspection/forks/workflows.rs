@@ -37,7 +37,7 @@ impl Inspection {
         worker: Option<&Worker>,
         step: u64,
     ) -> Result<Vec<ResultRequest>, GatewayError> {
-        let worker = worker.filter(|_| program.edition_of(of.name()).has_workflows());
+        let worker = worker.filter(|_| program.rules_of(of.name()).has_workflows());
         let mut open = BTreeMap::new();
         for call in worker.into_iter().flat_map(Worker::calls) {
             open.insert(call.number, call);

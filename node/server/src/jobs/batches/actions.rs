@@ -75,14 +75,7 @@ impl Jobs {
                 .map(|()| Effect::Changed);
         }
         let has_changed = match request.action {
-            BatchAction::Pause => {
-                let before = self
-                    .gateway
-                    .latest_run(&target, Consistency::Linearisable)
-                    .await?;
-                self.gateway.pause(&target, true, &delivery).await?;
-                before.is_none_or(|view| !view.is_paused)
-            }
+            BatchAction::Pause => self.pause_run(&target, &delivery).await?,
             BatchAction::Resume => {
                 if asks_for_failed_runs(request) {
                     self.gateway.revive(&target, &delivery).await?;
@@ -122,6 +115,16 @@ impl Jobs {
         } else {
             Effect::Skipped
         })
+    }
+
+    /// Pauses an instance, and returns whether that has changed it.
+    async fn pause_run(&self, target: &Address, delivery: &Delivery) -> Result<bool, GatewayError> {
+        let before = self
+            .gateway
+            .latest_run(target, Consistency::Linearisable)
+            .await?;
+        self.gateway.pause(target, true, delivery).await?;
+        Ok(before.is_none_or(|view| !view.is_paused))
     }
 
     /// Applies the action if the run waits for its worker's `limit`.

@@ -1,4 +1,4 @@
-//! Reports a worker's changes to the variables and collections of a module. In edition 3, a deploy can reset them.
+//! Reports a worker's changes to the variables and collections of a module. A deploy can reset them.
 
 use std::collections::BTreeSet;
 

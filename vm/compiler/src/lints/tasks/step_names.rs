@@ -1,4 +1,4 @@
-//! Reports a step of edition 3 that would suspend its run, because its name can be used twice in one run or message.
+//! Reports a step that would suspend its run, because its name can be used twice in one run or message.
 
 use std::collections::BTreeSet;
 

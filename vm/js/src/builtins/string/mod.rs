@@ -10,9 +10,9 @@ pub(super) mod searching;
 use super::support::{argument, natives, unwrapped};
 use crate::data::value::Value;
 use crate::error::Trap;
-use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
+use crate::stored::messages::revised;
 use crate::text::Text;
 
 pub(crate) static FAMILIES: [&Family; 9] = [

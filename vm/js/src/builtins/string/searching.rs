@@ -6,9 +6,9 @@ use crate::builtins::regexp::is_regexp;
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
-use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
+use crate::stored::messages::revised;
 use crate::text::{Text, Units};
 
 pub(in crate::builtins) static FAMILY: Family = Family {

@@ -7,10 +7,10 @@ use std::ops::Range;
 use super::JsonError;
 use super::{find_special, is_exact, is_written_as};
 use crate::data::{Address, Data, PropertyTable};
-use crate::legacy_messages::revised;
 use crate::limits::Limits;
 use crate::semantics;
 use crate::semantics::Semantics;
+use crate::stored::messages::revised;
 use crate::text::Text;
 
 /// Integers with up to this many digits are exact as doubles.

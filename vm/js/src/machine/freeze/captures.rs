@@ -13,10 +13,10 @@ use crate::codes;
 use crate::data::value::{CellId, ClosureId, Value};
 use crate::data::{Capture, Data, FunctionIndex};
 use crate::error::Trap;
-use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::source::Span;
 use crate::source::diagnostic::Diagnostic;
+use crate::stored::messages::revised;
 
 /// The cell table under construction. It is allocated only if a closure is frozen.
 #[derive(Debug, Default)]

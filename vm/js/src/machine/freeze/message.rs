@@ -69,7 +69,7 @@ impl Machine<'_> {
         self.cannot_freeze("a regular expression cannot be sent: send `re.source` and `re.flags`, and write `RegExp(source, flags)` where they arrive")
     }
 
-    /// Rejects top-level keys that start with `$`, which are reserved before edition 3.
+    /// Rejects top-level keys that start with `$`, which are reserved outside workflows and actors.
     pub(in crate::machine) fn check_reserved_keys(&mut self, data: &Data) -> Result<(), Trap> {
         let Data::Object(object) = data else {
             return Ok(());
@@ -80,7 +80,7 @@ impl Machine<'_> {
             .find(|key| key.unit_at(0) == Some(u16::from(b'$')))
             .filter(|_| {
                 self.state.is_in_tree
-                    || !(self.code.standard.as_ref()).is_some_and(|it| it.edition.has_workflows())
+                    || !(self.code.standard.as_ref()).is_some_and(|it| it.rules.has_workflows())
             });
         match reserved.cloned() {
             Some(key) => {

@@ -16,10 +16,10 @@ use crate::data::value::{ArrayId, ObjectId, Value};
 use crate::data::{Data, ObjectData, PropertyTable, is_normal};
 use crate::error::Trap;
 use crate::heap::{KeyedEntries, ObjectKind};
-use crate::legacy_messages::revised;
 use crate::limits::Limit;
 use crate::machine::Machine;
 use crate::machine::host::Misuse;
+use crate::stored::messages::revised;
 
 /// The use of a frozen value, which determines the allowed types and whether it is normalised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,11 +10,11 @@ use crate::data::Data;
 use crate::data::value::{NativeIndex, Value};
 use crate::error::Trap;
 use crate::heap::{Heap, ObjectKind};
-use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::comparison::{is_constant, same};
 use crate::machine::host::Misuse;
 use crate::machine::stack::Window;
+use crate::stored::messages::revised;
 use crate::text::Text;
 
 /// Fast path for an own property. Returns `None` if it is absent or needs the slow path.

@@ -34,7 +34,7 @@ impl<'p> Machine<'p> {
             return;
         }
         let standard = self.code.standard.as_ref();
-        if standard.is_some_and(|standard| standard.edition.suspends_on_bugs()) {
+        if standard.is_some_and(|standard| standard.rules.suspends_on_bugs()) {
             self.state.rare().engine_errors.push((error, false));
         }
     }
@@ -51,7 +51,7 @@ impl<'p> Machine<'p> {
             .ok()
     }
 
-    /// Returns whether the engine has thrown a value in this turn. Always false in an edition that does not suspend.
+    /// Returns whether the engine has thrown a value in this turn. Always false under rules that never suspend.
     pub fn is_engine_error(&self, value: &Value<'p>) -> bool {
         self.find_engine_error(value).is_some()
     }

@@ -15,9 +15,9 @@ use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::heap::ObjectKind;
-use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
+use crate::stored::messages::revised;
 use crate::text::Text;
 
 pub(super) static FAMILIES: [&Family; 8] = [

@@ -182,7 +182,7 @@ impl<'a> TaskChecker<'a> {
             plan: Some(self.plan),
         };
         let values = comparison.differences();
-        let is_recorded = self.sides[0].0.edition().records_steps();
+        let is_recorded = self.sides[0].0.rules().records_steps();
         let changed_resend = is_recorded
             .then(|| evidence.replay.changed_resend(run.tasks))
             .flatten();

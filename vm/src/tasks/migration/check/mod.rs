@@ -278,8 +278,8 @@ impl<'a> TaskChecker<'a> {
             is_strict: self
                 .sides
                 .iter()
-                .any(|(program, _)| program.edition().confirms_migrations()),
-            records_steps: self.sides[0].0.edition().records_steps(),
+                .any(|(program, _)| program.rules().confirms_migrations()),
+            records_steps: self.sides[0].0.rules().records_steps(),
             remainders: [self.remainder(0, old), self.remainder(1, new)],
             wholes,
             is_between_messages: false,

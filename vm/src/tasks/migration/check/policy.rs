@@ -1,7 +1,7 @@
 //! Decides which differences prevent a migration.
 //!
-//! From edition 2 on they all do, until the user accepts them. Edition 1 only warns of those that cannot affect the rest
-//! of the run, and edition 3 of those that move no work between requests.
+//! They do until the user accepts them, unless they move no work between requests. Between the oldest stored programs,
+//! which are not strict, those that cannot affect the rest of the run only cause a warning.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -34,7 +34,7 @@ impl Policy {
             }
             DifferenceKind::Key => accepted.keys,
             DifferenceKind::Undo => accepted.undo,
-            // In edition 1, `order` has always covered an assignment that moves across the wait.
+            // Without strictness, `order` covers an assignment that moves across the wait.
             DifferenceKind::Value => {
                 accepted.values
                     || accepted.history

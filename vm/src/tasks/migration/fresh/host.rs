@@ -1,4 +1,4 @@
-//! [`MigrationHost`]: what initialisers and `migrate` functions can use in edition 3.
+//! [`MigrationHost`]: what initialisers and `migrate` functions can use.
 
 use crate::commands::durations::duration_ms_under;
 use crate::functions::RunHost;
@@ -22,7 +22,7 @@ impl<'a> MigrationHost<'a> {
         core: &'a RunCore,
         context: &TurnContext<'a>,
     ) -> Option<MigrationHost<'a>> {
-        if !context.semantics.initialises_in_migrations() || !program.edition().has_workflows() {
+        if !context.semantics.initialises_in_migrations() || !program.rules().has_workflows() {
             return None;
         }
         // The seed may also be that of a turn or of another migration, whose values must not repeat.

@@ -27,7 +27,7 @@ pub(in crate::tasks::migration) fn plan_variables(
     is_rollback: bool,
     registers: &mut [Register],
 ) {
-    if !new.script.unit.program.edition().has_workflows() {
+    if !new.script.unit.program.rules().has_workflows() {
         return;
     }
     let mut news = new.variables();

@@ -34,7 +34,7 @@ pub(in crate::tasks::migration) fn renamed_locals(
             continue;
         }
         let upgrades = old.upgrades(from).next().is_some();
-        if !upgrades && !old.unit.program.edition().has_workflows() {
+        if !upgrades && !old.unit.program.rules().has_workflows() {
             continue;
         }
         match by_position(old, new, from, to) {

@@ -27,7 +27,7 @@ pub(in super::super) fn plan(
         fields: classes::worker_fields(old),
     });
     let states = states::reverts(old, &plan.states);
-    let is_checked = !plan.accepted.shape && new.unit.program.edition().has_workflows();
+    let is_checked = !plan.accepted.shape && new.unit.program.rules().has_workflows();
     if is_checked {
         plan.refusal = version_refusal(plan, old, via, new);
     }

@@ -1,4 +1,4 @@
-//! The rules by which a method of edition 3 fails without losing or repeating work
+//! The rules by which a method fails without losing or repeating work
 //! (`docs/decisions/0131-failed-methods.md`).
 
 mod called_bugs;
@@ -27,6 +27,6 @@ pub(super) struct MethodChanges {
 
 impl Scheduler<'_, '_> {
     pub(super) fn accounts_for_methods(&self) -> bool {
-        self.machine.semantics.accounts_for_methods() && self.edition().has_workflows()
+        self.machine.semantics.accounts_for_methods() && self.rules().has_workflows()
     }
 }

@@ -1,4 +1,4 @@
-//! Moves the actors of edition 3 to the program that serves their name, whenever they are between two methods.
+//! Moves actors to the program that serves their name, whenever they are between two methods.
 //!
 //! A deploy stores the route before it activates the program, so both take effect in the same command. A sweep applies
 //! the same rule to the actors that receive no message.
@@ -36,7 +36,7 @@ pub(super) struct LoadedRoute {
 }
 
 impl Routing {
-    /// Returns whether a program defines a worker as an actor of edition 3.
+    /// Returns whether a program defines a worker as an actor.
     pub(super) fn defines_actor(
         &mut self,
         id: ProgramId,
@@ -44,7 +44,7 @@ impl Routing {
     ) -> Result<bool, ShardError> {
         Ok(self.program(id)?.is_some_and(|program| {
             let facts = program.worker(worker);
-            program.edition().has_workflows() && facts.is_some_and(|it| it.class && !it.workflow)
+            program.rules().has_workflows() && facts.is_some_and(|it| it.class && !it.workflow)
         }))
     }
 

@@ -305,7 +305,7 @@ impl<'a> Search<'a> {
             has_schedules |= may_schedule;
             calls.extend(broken);
             let program = &analysis.program;
-            is_actor &= program.edition_of(worker.name()).has_workflows()
+            is_actor &= program.rules_of(worker.name()).has_workflows()
                 && program
                     .worker(worker.name())
                     .is_some_and(|it| !program.is_workflow(it));

@@ -1,4 +1,4 @@
-//! The values of `AsyncLocalStorage`, and the tasks of edition 3. They belong to scopes, which promises and timers already carry across waits.
+//! The values of `AsyncLocalStorage`, and the tasks of workflows and actors. They belong to scopes, which promises and timers already carry across waits.
 
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;

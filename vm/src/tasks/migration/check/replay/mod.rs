@@ -263,7 +263,7 @@ impl<'a> Replay<'a> {
             }
             _ => {}
         }
-        Some(if self.side.0.edition().preserves_values() {
+        Some(if self.side.0.rules().preserves_values() {
             input
         } else {
             input.without_tags()

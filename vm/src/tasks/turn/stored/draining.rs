@@ -4,9 +4,9 @@
 //! A step with an undo is *shielded* meanwhile, so that it can still produce the result that its undo needs. A call to
 //! a worker that has timed out is *detached*, so that a retry gets its reply instead of running the handler again.
 
-use super::Scheduler;
 use crate::protocol::{Effect, Intent, Target};
 use crate::tasks::table::{Call, Link, SentRequest, StepRecord, Tag};
+use crate::tasks::turn::Scheduler;
 use js::data::value::HeapId;
 use js::data::{Address, Data};
 use js::error::Trap;
@@ -23,7 +23,7 @@ const DETACHED_MS: u64 = 24 * 60 * 60 * 1000;
 
 impl Scheduler<'_, '_> {
     /// Keeps a call to a worker open. Returns false if it must be withdrawn instead.
-    pub(super) fn detach_call(&mut self, at: usize) -> bool {
+    pub(in crate::tasks::turn) fn detach_call(&mut self, at: usize) -> bool {
         let call = self.changes.table.calls[at].clone();
         let link = self.request_of(&call).map(|sent| sent.link);
         if !self.matches_worker_calls() || call.is_child || call.request.is_some() {
@@ -54,13 +54,17 @@ impl Scheduler<'_, '_> {
     }
 
     /// Lets the cancellation of a scope wait for a call. Returns false if the call must be withdrawn instead.
-    pub(super) fn drains_call(&mut self, at: usize, cancelled: Option<HeapId>) -> bool {
+    pub(in crate::tasks::turn) fn drains_call(
+        &mut self,
+        at: usize,
+        cancelled: Option<HeapId>,
+    ) -> bool {
         let table = &self.changes.table;
         let call = &table.calls[at];
         let sent = self
             .request_of(call)
             .filter(|sent| !sent.is_read && !call.is_child);
-        let Some(sent) = sent.filter(|_| self.edition().awaits_calls_before_undos()) else {
+        let Some(sent) = sent.filter(|_| self.rules().awaits_calls_before_undos()) else {
             return false;
         };
         self.machine.scan(table.sagas.len() + table.attempts.len());
@@ -115,7 +119,7 @@ impl Scheduler<'_, '_> {
     fn cancel_called_handler(&mut self, call: &Call) {
         let Some(to) = call
             .address()
-            .filter(|_| self.edition().cancels_called_handlers())
+            .filter(|_| self.rules().cancels_called_handlers())
         else {
             return;
         };
@@ -131,7 +135,7 @@ impl Scheduler<'_, '_> {
         }
     }
 
-    pub(super) fn is_draining(&self, scope: Option<HeapId>) -> bool {
+    pub(in crate::tasks::turn) fn is_draining(&self, scope: Option<HeapId>) -> bool {
         let requests = &self.ledger().requests;
         let mut draining = requests.tagged(SentRequest::DRAINING, Tag::SET).peekable();
         draining.peek().is_some()
@@ -165,7 +169,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Exempts the steps that have calls in flight from a cancellation.
-    pub(super) fn shield_steps(&mut self, cancelled: Option<HeapId>) {
+    pub(in crate::tasks::turn) fn shield_steps(&mut self, cancelled: Option<HeapId>) {
         for (_, step) in self.calls_of_steps() {
             if Some(step) != cancelled && self.interrupts(cancelled, Some(step)) {
                 self.machine.node_mut(step).word = scope::SHIELDED;
@@ -174,7 +178,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Drains the calls of shielded steps, and cancels those that wait for anything else. Returns whether it has.
-    pub(super) fn continue_shielded_steps(&mut self) -> Result<bool, Trap> {
+    pub(in crate::tasks::turn) fn continue_shielded_steps(&mut self) -> Result<bool, Trap> {
         self.machine
             .spend_on_scan(self.unless_indexed(8 * self.ledger().steps.len()))?;
         let steps = self.running_steps();

@@ -2,10 +2,10 @@
 
 use super::fingerprint::{Masker, kind_of};
 use super::headers::RandomHeader;
-use super::{Outgoing, Prepared, Repeat, RequestKey};
 use crate::protocol::{KeyOrigin, StepKey, is_read, request_of, step_hash, target_of};
 use crate::tasks::table::{Cached, Fingerprint, Link, RequestOutcome, SentRequest};
 use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::keys::{Outgoing, Prepared, Repeat, RequestKey};
 use crate::tasks::turn::requests::Label;
 use js::data::{Address, Data};
 use js::error::Trap;

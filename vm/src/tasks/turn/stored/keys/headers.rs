@@ -192,7 +192,7 @@ impl Scheduler<'_, '_> {
         earlier: Option<&SentRequest>,
     ) -> Option<String> {
         let is_replaced = header.is_private
-            && self.edition().replaces_library_keys()
+            && self.rules().replaces_library_keys()
             && (header.name.to_string_lossy()).eq_ignore_ascii_case("idempotency-key");
         let sent = match (&header.known, earlier) {
             (Some(known), _) => known.sent.clone(),

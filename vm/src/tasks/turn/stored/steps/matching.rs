@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::protocol::{Unresolved, UnresolvedKind};
 use crate::tasks::table::{RecordId, StepRecord, Tag};
 use crate::tasks::turn::Scheduler;
-use crate::tasks::turn::attempts::TRACKS_LATE_STEPS;
+use crate::tasks::turn::stored::attempts::TRACKS_LATE_STEPS;
 use js::data::value::HeapId;
 use js::error::Trap;
 use js::image::Flags;

@@ -13,7 +13,7 @@ macro_rules! revised {
         if $semantics.uses_revised_messages() {
 std::fmt::format(format_args!($current))
 } else {
-$crate::legacy_messages::$legacy($($argument),*)
+$crate::stored::messages::$legacy($($argument),*)
 }
     };
 }

@@ -1,49 +1,35 @@
-//! Editions. An edition fixes the defaults of async and class workers, so that better ones do not break released
-//! programs. It is chosen when a program is compiled, and a run changes it only by migration.
+//! The rules under which a standard program was compiled. Earlier releases let a script choose among three editions; every
+//! new program has the third. A run changes its rules only by migration.
 //!
-//! The table below is the complete list of differences. Check one of its predicates instead of comparing editions.
+//! The table below is the complete list of differences. Check one of its predicates instead of comparing rules.
 
 use serde::{Deserialize, Serialize};
 
-/// The edition of a program. Editions are stored, so variants are only ever appended.
+/// The rules of a program. They are stored, so variants are only ever appended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Edition {
-    /// The edition of programs that name none.
+pub enum Rules {
+    /// Those of async `act` without steps, and of all restricted programs, which they do not affect.
     #[default]
-    First,
-    /// The edition that added `step` to `act`.
-    Second,
-    /// The edition of programs that import `workflow` or `actor`.
-    Third,
+    Edition1,
+    /// Those that added `step` to async `act`.
+    Edition2,
+    /// Those of workflows and actors.
+    Current,
 }
 
-impl Edition {
-    /// The newest edition.
-    pub const LATEST: Edition = Edition::Third;
-
-    /// Returns the edition with a number, if it exists.
-    #[must_use]
-    pub const fn from_number(number: u32) -> Option<Edition> {
-        match number {
-            1 => Some(Edition::First),
-            2 => Some(Edition::Second),
-            3 => Some(Edition::Third),
-            _ => None,
-        }
-    }
-
-    /// Returns the number by which scripts and manifests name the edition.
+impl Rules {
+    /// Returns the number of the edition.
     #[must_use]
     pub const fn number(self) -> u32 {
         self as u32 + 1
     }
 
-    /// Returns the edition that a command tree follows in a program of this edition. Beside workflows, it behaves as in
-    /// a restricted program.
+    /// Returns the rules that a command tree follows in a program with these. Beside workflows, it behaves as in a
+    /// restricted program.
     #[must_use]
-    pub const fn of_trees(self) -> Edition {
+    pub const fn of_trees(self) -> Rules {
         match self {
-            Edition::Third => Edition::First,
+            Rules::Current => Rules::Edition1,
             earlier => earlier,
         }
     }
@@ -51,12 +37,12 @@ impl Edition {
 
 macro_rules! predicates {
     ($($since:ident => { $($(#[$doc:meta])* $name:ident,)* })*) => {
-        impl Edition {
+        impl Rules {
             $($(
                 $(#[$doc])*
                 #[must_use]
                 pub const fn $name(self) -> bool {
-                    self.number() >= Edition::$since.number()
+                    self.number() >= Rules::$since.number()
                 }
             )*)*
         }
@@ -64,7 +50,7 @@ macro_rules! predicates {
 }
 
 predicates! {
-    Second => {
+    Edition2 => {
         /// Scripts can use `step`.
         has_steps,
         /// A retry of `attempt` or `step` waits for the `retryAfter` of its error, even beyond its longest backoff.
@@ -90,7 +76,7 @@ predicates! {
         /// Every difference between a run's past and the new code prevents a migration until it is accepted.
         confirms_migrations,
     }
-    Third => {
+    Current => {
         /// The API is the module `troupe`, in `runtime/api`. It has no global names, and no name is an address.
         imports_api,
         /// A worker is an actor or a workflow. Only a start begins a workflow, and actors follow each deploy.

@@ -1,4 +1,4 @@
-//! The keys of edition 1 from semantics version 5, as `docs/legacy/edition-1.md` describes them. Its behaviour is frozen, so
+//! The keys of edition 1 from semantics version 5. Its behaviour is frozen, so
 //! it repeats parts of `edition2` instead of sharing them.
 //!
 //! Only a request to a service can repeat an earlier one, and only an equal one. `sagas` infers what an undo covers.
@@ -6,12 +6,12 @@
 use crate::protocol::{Cause, KeyOrigin, StepKey};
 use crate::tasks::table::{Fingerprint, Saga, SentRequest, Tag};
 use crate::tasks::turn::Scheduler;
-use crate::tasks::turn::keys::records::Choice;
 use crate::tasks::turn::keys::{Outgoing, Prepared};
+use crate::tasks::turn::stored::keys::records::Choice;
 use js::data::Address;
 use js::error::Trap;
 
-pub(in crate::tasks::turn::keys) fn prepare(
+pub(super) fn prepare(
     turn: &mut Scheduler<'_, '_>,
     to: &Address,
     request: &mut Outgoing<'_>,
@@ -97,7 +97,7 @@ fn key_of_earlier_try(
     Ok(key)
 }
 
-pub(in crate::tasks::turn::keys) fn end_saga(turn: &mut Scheduler<'_, '_>, saga: &Saga) {
+pub(super) fn end_saga(turn: &mut Scheduler<'_, '_>, saga: &Saga) {
     turn.changes.must_prune = true;
     let at = turn.space_of(turn.handler_of(Some(saga.scope)));
     turn.ledger_mut().spaces[at].has_undone |= saga.last_undo.is_some();

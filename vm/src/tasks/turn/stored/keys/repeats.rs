@@ -51,7 +51,7 @@ impl Scheduler<'_, '_> {
             .scopes_from(self.machine.state.scope)
             .find(|id| is_cancelled(*id) || is_exempt(*id));
         let is_refused =
-            self.edition().awaits_calls_before_undos() && nearest.is_none_or(is_cancelled);
+            self.rules().awaits_calls_before_undos() && nearest.is_none_or(is_cancelled);
         match self.current_cancellation().filter(|_| is_refused) {
             Some(error) => Err(self.machine.throw(js::data::value::Value::Node(error))),
             None => Ok(()),

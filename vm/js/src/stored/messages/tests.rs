@@ -81,7 +81,7 @@ fn run_errors_follow_the_version() {
 }
 
 #[test]
-fn common_legacy_messages_are_unchanged() {
+fn common_earlier_messages_are_unchanged() {
     assert_eq!(reply_timeout(), "no reply came in time");
     assert_eq!(message_timeout(), "no message that matches came in time");
     assert_eq!(value_timeout(), "no value that matches came in time");

@@ -10,7 +10,7 @@ use crate::tasks::turn::keys::{Outgoing, Prepared, RequestKey};
 use js::data::{Address, Data};
 use js::error::Trap;
 
-pub(in crate::tasks::turn::keys) fn prepare(
+pub(super) fn prepare(
     turn: &mut Scheduler<'_, '_>,
     to: &Address,
     request: &Outgoing<'_>,

@@ -1,4 +1,17 @@
-//! The keys of edition 2. The numbers of rules refer to `docs/legacy/steps.md`; `steps` has rules 3 and 9 to 12.
+//! The keys of edition 2. `steps` has rules 3 and 9 to 12.
+//!
+//! 1. Every repeat of a step has the same keys and random values, and after a request the same first reading of the clock.
+//! 2. Each execution in a loop is another step.
+//! 3. `attempt` returns the result of a completed step, unless the values that its function uses have changed.
+//! 4. A repeated call to a worker or child gets the first one's reply. If that one failed, it runs again with its keys.
+//! 5. An equal request inherits the key of one that timed out, failed transiently, or lost a race against a timer.
+//! 6. A library's random `Idempotency-Key` is replaced. A chosen one is sent as it is, with a suffix once it is renewed.
+//! 7. `key` identifies a step or call in all runs of an instance, whatever it sends.
+//! 8. Any other key derives from the causing message, the request, and the number of equal requests before it.
+//! 9. An undo gets the step's result, or `undefined` if that is unknown. It is skipped if every request was refused.
+//! 10. An undo waits for the calls in flight: up to their `timeout`, and otherwise for five minutes.
+//! 11. The keys of a step are renewed exactly when its own undo has succeeded.
+//! 12. A bare `undo(f)` belongs to no request. Repeating a request that it may have reversed suspends the run.
 //!
 //! Two invariants hold. A key is renewed only by an undo that is known to cover it: without that evidence, the run is
 //! suspended. And a request whose outcome is unknown is reported before its record is dropped.
@@ -7,10 +20,10 @@ use std::collections::BTreeSet;
 
 use super::records::Choice;
 use super::repeats::{EXAMINED_MAX, RETRY_WINDOW_MS};
-use super::{Outgoing, Prepared};
 use crate::protocol::{KeyOrigin, StepKey, is_read};
 use crate::tasks::table::{Fingerprint, Saga, SentRequest, Tag};
 use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::keys::{Outgoing, Prepared};
 use js::data::value::HeapId;
 use js::data::{Address, Data};
 use js::error::Trap;

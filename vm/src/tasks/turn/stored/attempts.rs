@@ -1,7 +1,7 @@
 //! The records behind `attempt`, whose loop is in the runtime's `tasks.ts`.
 
-use super::Scheduler;
 use crate::tasks::table::{Attempt, KeyLog, Try};
+use crate::tasks::turn::Scheduler;
 use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::layout::scope;
@@ -11,10 +11,10 @@ use js::machine::standard::Completion;
 
 /// On the scope of an attempt: its current try began under a semantics version that flags the late steps of failed tries.
 /// Scopes have no other use for this bit.
-pub(super) const TRACKS_LATE_STEPS: Flags = Flags::TIMED_OUT;
+pub(in crate::tasks::turn) const TRACKS_LATE_STEPS: Flags = Flags::TIMED_OUT;
 
 impl<'p> Scheduler<'_, 'p> {
-    pub(super) fn begin_attempt(&mut self, options: Value<'p>) -> Completion<'p> {
+    pub(in crate::tasks::turn) fn begin_attempt(&mut self, options: Value<'p>) -> Completion<'p> {
         let options = self.options("attempt", options, &["retry"])?;
         let (policy, unless) = self.retry(&options)?;
         let scope = self.new_scope(scope::PLAIN)?;
@@ -39,7 +39,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the positions of the attempts that enclose a scope, innermost first.
-    pub(super) fn attempts_around(&self, scope: Option<HeapId>) -> Vec<usize> {
+    pub(in crate::tasks::turn) fn attempts_around(&self, scope: Option<HeapId>) -> Vec<usize> {
         let attempts = &self.changes.table.attempts;
         self.records_of(self.scopes_from(scope), attempts.iter(), |attempt| {
             Some(attempt.scope)
@@ -47,7 +47,11 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Counts a failed try. Returns the backoff, or `undefined` if the error is final.
-    pub(super) fn retry_delay(&mut self, scope: Value<'p>, error: Value<'p>) -> Completion<'p> {
+    pub(in crate::tasks::turn) fn retry_delay(
+        &mut self,
+        scope: Value<'p>,
+        error: Value<'p>,
+    ) -> Completion<'p> {
         self.end_span(scope.as_node(), Some(&error));
         let attempts = &self.changes.table.attempts;
         let found = self.scopes_from(scope.as_node()).find_map(|id| {
@@ -91,14 +95,14 @@ impl<'p> Scheduler<'_, 'p> {
         let delay_ms = policy.backoff.delay_ms(failures) as f64;
         let mut requested_ms = self.requested_delay_ms(error);
         // Scripts of edition 1 predate `retryAfter`, and their own errors may have a time under that name.
-        if self.machine.semantics.bounds_retry_after() && !self.edition().waits_beyond_backoff() {
+        if self.machine.semantics.bounds_retry_after() && !self.rules().waits_beyond_backoff() {
             requested_ms = requested_ms.min(policy.backoff.max_ms as f64);
         }
         Ok(Value::number(delay_ms.max(requested_ms)))
     }
 
     /// Gives the attempts that are in their last try as many tries again, because an operator has resumed the failed run.
-    pub(super) fn renew_attempts(&mut self) {
+    pub(in crate::tasks::turn) fn renew_attempts(&mut self) {
         for attempt in &mut self.changes.table.attempts {
             if attempt.is_in_last_try()
                 && let Some(policy) = &mut attempt.policy
@@ -143,7 +147,7 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(passing == Some(&Slot::Boolean(false)))
     }
 
-    pub(super) fn end_attempt(&mut self, scope: Value<'p>) {
+    pub(in crate::tasks::turn) fn end_attempt(&mut self, scope: Value<'p>) {
         self.end_span(scope.as_node(), None);
         self.changes.must_prune = true;
         self.mark_left_out(scope.as_node());

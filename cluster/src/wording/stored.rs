@@ -11,9 +11,9 @@ pub(crate) fn restart_unsupported(target: &Address) -> String {
     format!("{target} cannot be restarted yet: its shard follows version 2 in a moment")
 }
 
-pub(super) struct Legacy;
+pub(super) struct Earlier;
 
-impl Wording for Legacy {
+impl Wording for Earlier {
     fn key_required(&self, name: &Address) -> String {
         format!("{name} is no instance: name one, as in {name}/KEY")
     }
