@@ -170,7 +170,7 @@ pub(crate) const RULES: &[Rule] = &[
     ('V', "JSON.parse(«J»)"), ('J', "'[1, 2.50e3, -0, {\"a\":[]}]'"), ('J', "' {\"b\":1,\"a\":{},\"2\":3,\"b\":4} '"), ('J', "'\"\\\\u00e9\\\\ud83d\\\\n\"'"), ('J', "'[1,]'"), ('J', "'{a:1}'"),
     ('J', "'01'"), ('J', "'1.'"), ('J', "'tru'"), ('J', "'\"a\\nb\"'"), ('J', "'{\"__proto__\":1}'"), ('J', "'[] x'"), ('J', "'1e400'"),
     ('T', "JSON.stringify({ a: «V», b: [«V», undefined, () => 1], c: undefined, d: «D» }, null, «T»)"), ('T', "JSON.stringify(«V», [«T», 'a', 1])"), ('T', "JSON.stringify({ b: «L», a: «M», c: «S», d: «R» })"),
-    ('N', "(«T»).localeCompare(«T») * 0"), ('B', "((«T») < («T»))"), ('L', "[«T», «T», «T», «T»].map(String).sort()"), ('L', "[«V», «V», «V», «V»].sort()"), ('L', "Array.from(«M»)"), ('L', "Array.from(«T»)"),
+    ('N', "(«T»)['localeCompare'](«T») * 0"), ('B', "((«T») < («T»))"), ('L', "[«T», «T», «T», «T»].map(String).sort()"), ('L', "[«V», «V», «V», «V»].sort()"), ('L', "Array.from(«M»)"), ('L', "Array.from(«T»)"),
     ('L', "[...(«L»).entries()].flat()"), ('L', "Object.entries(«V»)"), ('L', "Array.from({ length: «I», 0: «V», 1: «V» })"), ('O', "Object.fromEntries((«L»).entries())"), ('O', "({ ...spread(«V») })"),
     ('V', "(«L»).findLast((@x, @i, @l) => @l.length > @i && «B|xV iN»)"), ('V', "(«L»).reduceRight((@a, @x, @i) => «N|aV xV iN», «V»)"), ('L', "(«L»).toSpliced(«I»)"), ('L', "(«L»).splice(«I»)"),
     // Initialisation order: default parameters, variables declared by `for`, exhausted iterators, template literals.

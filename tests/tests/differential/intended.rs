@@ -113,9 +113,9 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: "",
     },
     Difference {
-        reason: "`localeCompare` is by code units",
+        reason: "a computed `localeCompare` is by code units in a restricted program",
         shows: NEVER,
-        program: "'\\ufb01'.localeCompare('\\u{1f600}')",
+        program: "'\\ufb01'['localeCompare']('\\u{1f600}')",
         ours: "1",
         quickjs: "-1",
     },

@@ -144,7 +144,13 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             let is_reactive = worker
                 .reactive_result()
                 .is_some_and(|shown| shown.property("error").is_some());
-            assert!(is_within || is_reactive || matches!(done.outcome, Outcome::Trapped { .. }));
+            // Neither does the predicate of a later wait. It rejects the message instead.
+            let is_rejected = done.notes.iter().any(|it| *it == vm::Note::Unaccepted);
+            let is_trapped = matches!(done.outcome, Outcome::Trapped { .. });
+            assert!(
+                is_within || is_reactive || is_rejected || is_trapped,
+                "{done:?}"
+            );
             if !matches!(
                 done.outcome,
                 Outcome::Waiting | Outcome::Deferred | Outcome::Trapped { .. }

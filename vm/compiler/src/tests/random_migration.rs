@@ -110,7 +110,7 @@ fn steps(steps: &[String]) -> String {
     });
     let steps: Vec<String> = steps.collect();
     format!(
-        "export const Random = act((self, {{ outbox }}) => withState(() => [], done => sequence(() => [{}, waitFor(m => m === 'end')])));",
+        "export const Random = act((self, {{ outbox }}) => withState(() => [], done => sequence(() => [{}, waitFor(m => m === 'end')])), {{ others: 'drop' }});",
         steps.join(", ")
     )
 }

@@ -93,12 +93,20 @@ fn a_predicate_that_reads_state_needs_redelivery() {
 }
 
 #[test]
-fn messages_that_no_branch_can_accept_are_dropped() {
+fn a_message_that_no_branch_can_accept_is_not_kept() {
     let mut desk = Desk::new("delay(100), whileLoop(() => waitFor(m => m === 1))");
+    let unaccepted = desk.send(2.0);
+    assert_eq!(unaccepted.outcome, Outcome::Waiting);
+    assert_eq!(unaccepted.notes, [vm::Note::Unaccepted].into());
+    assert!(!unaccepted.retries_deferred);
+}
+
+#[test]
+fn a_kept_message_is_offered_again_once_no_branch_can_accept_it() {
+    let mut desk = Desk::new(
+        "race([delay(100), sequence([delay(200), waitFor(m => m === 2)])]), whileLoop(() => waitFor(m => m === 1))",
+    );
     assert_eq!(desk.send(2.0).outcome, Outcome::Deferred);
     assert!(desk.fire_timer().retries_deferred);
-    let dropped = desk.send(2.0);
-    assert_eq!(dropped.outcome, Outcome::Waiting);
-    assert_eq!(dropped.notes, [vm::Note::Dropped].into());
-    assert!(!dropped.retries_deferred);
+    assert_eq!(desk.send(2.0).notes, [vm::Note::Unaccepted].into());
 }
