@@ -71,7 +71,10 @@ fn a_program_with_guessable_placeholders_needs_consent() {
     let flags = ["--secrets", secrets.to_str().unwrap()];
     let stored = Stored::open_folder(ASYNC_ACT, "./node-1", &flags);
     let node = stored.http();
-    let refused = issue(&node, &admin, &adding_to("Board")).expect(403);
+    let refused = until("the end of the upgrade", TIMEOUT, || {
+        Some(issue(&node, &admin, &adding_to("Board"))).filter(|it| it.status != 409)
+    });
+    let refused = refused.expect(403);
     assert!(
         refused.text.contains("accept_guessable_placeholders"),
         "{}",
