@@ -102,10 +102,22 @@ def runtime(context: Context) -> None:
     context.run(*(dataclasses.replace(check, environment=environment) for check in checks))
 
 
+def clippy_check() -> Check:
+    # With a directory of its own, it takes no lock that another build needs. It reads none of the files that npm bundles.
+    command = ["cargo", "clippy", "--workspace", "--all-targets", "--locked", "--keep-going", "--", "-Dwarnings"]
+    environment = {"CARGO_TARGET_DIR": str(TARGET / "clippy"), "TROUPE_CONSOLE_BUILD": "skip"}
+    return Check("clippy", command, environment=environment, timeout_seconds=2 * HOUR_SECONDS)
+
+
+def prepare(context: Context) -> None:
+    """Installs the large tools and runs Clippy, whose results later suites reuse. CI runs it on the idle cores."""
+    install("seaweedfs", "jaeger", "chromium", "console")
+    context.run_alone(clippy_check())
+
+
 def lint(context: Context) -> None:
     """Clippy, the other linters, the type checkers, the examples in Rust comments, and the manual."""
-    clippy = ["cargo", "clippy", "--workspace", "--all-targets", "--locked", "--keep-going", "--", "-Dwarnings"]
-    context.run_alone(Check("clippy", clippy))
+    context.run_alone(clippy_check())
     linters = ("shellcheck", "ruff", "mypy", "oxlint", "tsc")
     context.run(
         Check("doc tests", ["cargo", "test", "--workspace", "--locked", "--no-fail-fast", "--doc"]),
@@ -314,6 +326,7 @@ SUITES: dict[str, Suite] = {
     "core": core,
     "unit": unit,
     "runtime": runtime,
+    "prepare": prepare,
     "lint": lint,
     "properties": properties,
     "platform": platform,
