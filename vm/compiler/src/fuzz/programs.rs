@@ -130,6 +130,9 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             run: [7; 16],
         };
         let mut worker = Worker::new(program, &name, identity).unwrap();
+        // In a workflow or an actor, the last job of a turn starts within the limit, and may use all of it again.
+        let is_async = program.worker(&name).is_some_and(|it| it.is_async());
+        let instructions_max = limits.turn_instructions * if is_async { 2 } else { 1 };
         let config = messages.first().cloned().unwrap_or(Data::Null);
         let mut input = Input::Start {
             config,
@@ -139,17 +142,16 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             let context = turn_context(step * 10, &limits);
             let done = turn(program, &mut worker, input, &context);
             // The count exceeds the limit only if the turn was aborted: it includes instructions that did not run.
-            let is_within = done.used.instructions <= limits.turn_instructions;
+            let is_within = done.used.instructions <= instructions_max;
             // A reactive function that exceeds the limit does not report `Trapped`. The error becomes its result.
             let is_reactive = worker
                 .reactive_result()
                 .is_some_and(|shown| shown.property("error").is_some());
-            // Neither does the predicate of a later wait. It rejects the message instead.
-            let is_rejected = done.notes.iter().any(|it| *it == vm::Note::Unaccepted);
             let is_trapped = matches!(done.outcome, Outcome::Trapped { .. });
             assert!(
-                is_within || is_reactive || is_rejected || is_trapped,
-                "{done:?}"
+                is_within || is_reactive || is_trapped,
+                "{done:?}\n{}",
+                program.source().text
             );
             if !matches!(
                 done.outcome,
