@@ -4,12 +4,14 @@ import asyncio
 import collections
 import contextlib
 import json
+import types
 
 import pytest
 from support import PATIENCE, eventually
 from websockets.asyncio.server import serve
 
 import troupe
+from troupe import _connection
 
 
 class Socket:
@@ -223,6 +225,16 @@ async def test_an_idle_host_stops_without_a_node(rig):
     await rig.socket.receive("drain")
     rig.socket.connection.transport.abort()
     await asyncio.wait_for(stopping, 20)
+
+
+async def test_a_host_that_stops_while_its_socket_closes_does_not_reconnect():
+    async def close():
+        closing.cancel()
+
+    socket = types.SimpleNamespace(close=close, transport=types.SimpleNamespace(abort=lambda: None))
+    closing = asyncio.create_task(_connection._close(socket))
+    await asyncio.wait([closing])
+    assert closing.cancelled()
 
 
 @pytest.mark.parametrize(

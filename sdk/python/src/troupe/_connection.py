@@ -159,8 +159,10 @@ class Connection:
 
 async def _close(socket: ClientConnection) -> None:
     """Closes a socket within a bounded time, even if the node has stopped reading."""
+    # Before Python 3.12, `wait_for` ignores a cancellation that coincides with the result, so a host would not stop.
+    closing = asyncio.create_task(socket.close())
     try:
-        with contextlib.suppress(asyncio.TimeoutError):
-            await asyncio.wait_for(socket.close(), 1)
+        await asyncio.wait([closing], timeout=1)
     finally:
+        closing.cancel()
         socket.transport.abort()
