@@ -138,3 +138,15 @@ test("a token that was requested before renew is not used", async t => {
   await page.accept({ user: "bob" });
   assert.equal(page.token, "bobs");
 });
+
+for (const [user, sent] of [["zoë", [[1]]], ["bob", []]] as const) {
+  test(`a call under a token that no node has accepted is sent as ${user} only if that is its user`, async t => {
+    const claims = Buffer.from(JSON.stringify({ sub: "zoë", namespace: "default" })).toString("base64url");
+    const tokens = [`header.${claims}.signature`, "next"];
+    const page = new FakePage(t, { token: () => tokens.shift() ?? null });
+    void outcome(page.live.actor("Board", 1).remote.add(1));
+    await page.nextSocket();
+    page.socket.onclose?.({ code: 4401, reason: "expired" });
+    assert.deepEqual((await page.accept({ user })).map(({ args }) => args), sent);
+  });
+}

@@ -152,6 +152,7 @@ export class Connection {
       const token = await (this.#token ?? Promise.resolve(this.#settings.token).then(fetchToken));
       if (attempt !== this.#attempt) return;
       this.#token = token;
+      this.#identity.presume(token);
       // The socket may have been lost in the meantime.
       this.#retry.clear();
       if (this.#session) this.#sendAuth(token);
