@@ -21,6 +21,12 @@ export const Customer = actor(class {
     this.ids.push(await step("order", place, { key: "march", retry: { backoff: "10h", most: "10h" } }));
   }
 
+  async payroll(unpaid) {
+    await step("payroll", async () => {
+      for (const name of unpaid) await (name ? write("pay", name) : Promise.reject(new FinalError("no name")));
+    }, { key: "may" });
+  }
+
   async checkout() {
     this.ids.push(await step("order", placeOrder));
   }

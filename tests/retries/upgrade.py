@@ -94,6 +94,7 @@ class Upgrade(unittest.TestCase):
         }
         for key in ("refused", "unwanted", "cancelled"):
             cls.client.ask("POST", instance("Customer", key, "/messages?wait=reply"), method("order"))
+        cls.client.ask("POST", instance("Customer", "staff", "/messages?wait=reply"), method("payroll", ["ann", None]))
         # After a refusal, the key of this write is no longer the one that its position gives.
         cls.bank.failures["cancelled"] = 503
         cls.tell("Customer", "cancelled", method("order"))
@@ -160,6 +161,14 @@ class Upgrade(unittest.TestCase):
         self.tell("Customer", "refused", method("order"))
         first, second = self.finish_order("refused")
         self.assertNotEqual(second["key"], first["key"])
+
+    def test_another_write_does_not_get_the_key_of_a_completed_one(self):
+        self.tell("Customer", "staff", method("payroll", ["bob"]))
+        self.decide("Customer", "staff", "pay", RESEND)
+        until("the second payment", lambda: len(self.bank.names("staff")) == 2)
+        ann, bob = self.bank.writes["staff"]
+        self.assertEqual(bob["details"], ["bob"])
+        self.assertNotEqual(bob["key"], ann["key"])
 
     def test_a_write_in_doubt_keeps_its_key(self):
         self.tell("Customer", "cancelled", method("order"))

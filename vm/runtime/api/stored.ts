@@ -2,13 +2,16 @@
 // can be in the result of a keyed step, in a dead letter, and in the heap of a migrated run.
 //
 // A log does not identify its requests exactly, so no recorded answer is reused. An operator decides about each further write of the
-// step, and one that is resent has its first key.
+// step, and one that is resent unchanged has its first key.
 
 import { withText } from "./contents.ts";
 import { labelOf } from "./operator.ts";
 import type { Outcome, Outgoing, Step } from "./records.ts";
-import type { Journal, Try } from "./retries/records.ts";
+import type { Draws, Journal, Try } from "./retries/records.ts";
 import { scheduler } from "./tasks.ts";
+
+/** A date in ISO 8601, also in a URL, or the seconds or milliseconds since 1970. */
+const TIME = /\d{4}-\d\d-\d\d(?:T(?:[\d:.]|%3A)+)?|(?<!\d)\d{10}(?:\d{3}|\.\d+)?(?!\d)/g;
 
 interface LoggedRequest {
   kind: string;
@@ -71,10 +74,16 @@ export function convertLog(step: Step, holder: WithLog = step as WithLog): void 
   if (hasLoggedEffect(step.journal) || innerSteps.some(hasInnerEffect)) step.doubtSince ??= startedAt;
 }
 
-/** Returns the logged write that a new one stands for: an equal one, or else the next of its kind, which may have had other times. */
-export function takeLoggedWrite(journal: Journal, outgoing: Outgoing): LoggedWrite | undefined {
+/**
+ * Returns the logged write that a new one stands for: an equal one, or, if the try has read the clock, one with other times. Any
+ * other write must not get its key, or the receiver would take it for a duplicate.
+ */
+export function takeLoggedWrite(journal: Journal, outgoing: Outgoing, draws: Draws | undefined): LoggedWrite | undefined {
+  const { text } = withText(outgoing);
   const candidates = journal.loggedWrites!.filter(write => write.kind === outgoing.kind);
-  const logged = candidates.find(write => write.text === withText(outgoing).text) ?? candidates.at(0);
+  const hasTimes = [draws, ...journal.requests.map(it => it.draws)].some(it => it?.sources.some(source => source.startsWith("clock")));
+  const hasOtherTimes = (write: LoggedWrite): boolean => write.text.replace(TIME, "") === text.replace(TIME, "");
+  const logged = candidates.find(write => write.text === text) ?? (hasTimes ? candidates.find(hasOtherTimes) : undefined);
   if (logged) journal.loggedWrites = journal.loggedWrites!.filter(write => write !== logged);
   return logged;
 }

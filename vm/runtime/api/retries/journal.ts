@@ -30,7 +30,7 @@ function nextKey(journal: Journal, { isRead, kind }: Outgoing): string {
 
 export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | undefined): Request {
   const { step, journal } = current;
-  const logged = journal.loggedWrites && takeLoggedWrite(journal, outgoing);
+  const logged = journal.loggedWrites && takeLoggedWrite(journal, outgoing, draws);
   const request = newRequest(step, logged?.key ?? nextKey(journal, outgoing), outgoing);
   if (logged) request.isReported = logged.isReported;
   request.position = ++journal.events;
