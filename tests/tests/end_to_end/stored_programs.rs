@@ -217,6 +217,24 @@ export const {name} = workflow(async () => step('pay', () => service('Keys').cha
 }
 
 #[test]
+fn a_deploy_asks_before_it_ports_a_worker_that_has_dead_letters() {
+    let stored = Stored::open(ASYNC_ACT);
+    let ported =
+        "import { actor } from 'troupe'; export const Inbox = actor(class { charge(): void {} });";
+    let asks = || {
+        stored
+            .deploy(ported, &Value::Null)
+            .text
+            .contains("Inbox has dead letters")
+    };
+    assert!(asks());
+    stored
+        .troupe(&["dead-letters", "discard", "--to", "Inbox"])
+        .expect_code(0);
+    assert!(!asks());
+}
+
+#[test]
 fn an_actor_without_attempts_left_finishes_its_method_on_its_stored_program() {
     const CUSTOMER: &str = r#"
         import { actor } from "troupe";

@@ -474,7 +474,7 @@ impl Deployment {
         let inspection = Inspection::new(Arc::clone(&self.gateway));
         for instance in instances {
             inspection
-                .check_restart_on(instance, new, "add `--accept keys` to `--restart`")
+                .check_restart_on(instance, new, "run `troupe migrate NAME --restart --accept keys` after a deploy without `--restart`")
                 .await?;
         }
         Ok(())

@@ -6,16 +6,34 @@ use vm::Program;
 
 use super::workers::{is_async_act, model};
 
+/// Returns whether a deploy replaces an async `act` with a worker that derives other idempotency keys.
+pub(crate) fn replaces_async_act(old: &Program, new: &Program, name: &str) -> bool {
+    let is_act = |program: &Program| {
+        program
+            .worker(name)
+            .is_some_and(|it| is_async_act(program, it))
+    };
+    is_act(old) && !is_act(new)
+}
+
+/// Returns the decision that such a deploy needs if the worker has dead letters. They do not record their writes.
+pub(crate) fn stranded_letters(name: &str) -> String {
+    format!(
+        "{name} has dead letters, and a retry in the new program would repeat their writes with other idempotency keys; \
+         retry or discard those of `troupe dead-letters list --to {name}` first, or deploy with `--accept keys`"
+    )
+}
+
 /// Returns the decision that a deploy needs if it replaces the explicit keys of an async `act`.
 pub(crate) fn replaced_keys(old: &Program, new: &Program, name: &str) -> Option<String> {
-    if !is_async_act(old, old.worker(name)?) {
+    if !replaces_async_act(old, new, name) {
         return None;
     }
     let places = compiler::explicit_keys(old, name);
     let present = new.worker(name)?.present_name();
     (!places.is_empty()).then(|| {
         format!(
-            "the stored program of {present} chooses idempotency keys with `key` at {}; the new program derives other \
+            "the stored program of {present} may choose idempotency keys with `key` at {}; the new program derives other \
              keys from the same values, so a service would perform a repeated request again; once no such request can \
              be repeated, deploy with `--accept keys`",
             places.join(", ")

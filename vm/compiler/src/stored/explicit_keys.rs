@@ -58,6 +58,11 @@ impl Search {
                         call.callee_name() == Some("act") || options_position(call).is_some()
                     });
                 }
+                AstKind::AssignmentExpression(assignment) => {
+                    let member = assignment.left.as_member_expression();
+                    self.has_loose_key |=
+                        member.is_some_and(|it| it.static_property_name() == Some("key"));
+                }
                 AstKind::CallExpression(call) => self.sites.extend(site(file, call, base)),
                 _ => {}
             }
@@ -74,6 +79,7 @@ fn site(file: &File<'_, '_>, call: &CallExpression<'_>, base: u32) -> Option<Sit
         {
             return None;
         }
+        Some(Expression::StringLiteral(_) | Expression::TemplateLiteral(_)) => return None,
         _ => false,
     };
     let before = file.source.text.get(..call.span.start as usize)?;
@@ -86,9 +92,11 @@ fn site(file: &File<'_, '_>, call: &CallExpression<'_>, base: u32) -> Option<Sit
 
 /// Returns the index of the options, if the callee accepts `key` among them.
 fn options_position(call: &CallExpression<'_>) -> Option<usize> {
-    match call.callee.get_identifier_reference()?.name.as_str() {
+    match call.callee_name()? {
         "step" | "call" | "send" => Some(2),
         "fetch" => Some(1),
+        // The second argument is the key of an instance, or the options for a service.
+        "remote" => Some(call.arguments.len().clamp(2, 3) - 1),
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! Checks a change against the running instances and their callers.
 
-use api::Accept;
+use api::{Accept, DeadLetterFilter};
 use cluster::{Rejection, codes};
 use futures::future::{try_join, try_join3};
 use transport::Address;
@@ -17,7 +17,8 @@ fn refusal(problems: &[String]) -> GatewayError {
 }
 
 impl Deployment {
-    /// Refuses a deploy that replaces the explicit keys of a stored program, unless it accepts that.
+    /// Refuses a deploy that replaces the explicit keys of a stored program, or those of its dead letters, unless it
+    /// accepts that.
     pub(super) async fn check_replaced_keys(
         &self,
         deploy: &mut Deploy,
@@ -29,6 +30,18 @@ impl Deployment {
                 let address = Address::bare(deploy.namespace.clone(), &name)?;
                 let old = self.gateway.program(id, &address).await?;
                 problems.extend(porting::replaced_keys(&old, &new.program, &name));
+                if porting::replaces_async_act(&old, &new.program, &name) {
+                    let filter = DeadLetterFilter {
+                        to: Some(name.clone()),
+                        ..DeadLetterFilter::default()
+                    };
+                    let letters =
+                        self.administration
+                            .dead_letters(&deploy.namespace, &filter, (None, 0), 1);
+                    problems.extend(
+                        (!letters.await?.is_empty()).then(|| porting::stranded_letters(&name)),
+                    );
+                }
             }
         }
         if problems.is_empty() {
