@@ -58,6 +58,11 @@ fn work_that_moves_to_a_later_request_needs_a_decision() {
             "status=200 |",
         ],
         [
+            "await post('deposit', '', { 'x-conversion': '30' }); await sleep(5); await bank.settle(70)",
+            "await post('deposit', '', { 'x-conversion': '20' }); await sleep(5); await bank.settle(80)",
+            "status=200 |",
+        ],
+        [
             "await post('deposit', '', { part: 'EUR 3.00' }); await sleep(5); await bank.settle(97)",
             "await post('deposit', '', { part: 'EUR 30.0' }); await sleep(5); await bank.settle(70)",
             "status=200 |",

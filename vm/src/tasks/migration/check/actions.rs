@@ -315,7 +315,9 @@ impl Action {
             let headers = action.headers(false).into_iter();
             let texts = headers.map(|(name, value)| (name, value.to_json()));
             texts
-                .filter(|(name, _)| !name.contains("version") && !name.ends_with("authorization"))
+                .filter(|(name, _)| {
+                    !matches!(name.rsplit('-').next(), Some("version" | "authorization"))
+                })
                 .filter(|(_, text)| crate::placeholder::find(text).is_none())
                 .filter(|(_, text)| text.contains(|letter: char| letter.is_ascii_digit()))
                 .collect()
