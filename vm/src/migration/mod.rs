@@ -198,7 +198,7 @@ impl Plan {
             .transpose()?;
         // An async worker also has commands, which wait for a `limit` slot before its code starts.
         let with_pairs = if tasks.is_some() { &[] } else { with_pairs };
-        let commands = trees::plan(sides.0, sides.1, accepted.encoded(), with_pairs)?;
+        let commands = trees::plan(sides.0, sides.1, accepted, with_pairs)?;
         Ok(Plan {
             from: old.hash(),
             to: new.hash(),

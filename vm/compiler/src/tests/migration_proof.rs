@@ -8,6 +8,13 @@ use super::migration_steps::fired;
 
 const PACKED: &str = r#"waitFor(m => m === "packed")"#;
 
+fn changed_requests() -> AcceptedRisks {
+    AcceptedRisks {
+        requests: true,
+        ..AcceptedRisks::default()
+    }
+}
+
 /// Builds a sequence with one command per line, starting on line 2.
 fn lines(commands: &[&str]) -> String {
     format!("sequence([\n{}])", commands.join(",\n"))
@@ -38,7 +45,7 @@ fn a_step_that_may_have_been_edited_and_moved_is_rejected() {
         assert!(matches!(why, Blocker::Ambiguous { .. }), "{after}: {why}");
         assert_eq!(why.accept_value(), Some("order"));
         let mapped =
-            TestRun::start(&old).migrated_with_mappings(&new, AcceptedRisks::default(), &["2=2"]);
+            TestRun::start(&old).migrated_with_mappings(&new, changed_requests(), &["2=2"]);
         assert!(
             mapped.is_ok(),
             "the mapping declares that the first step was only edited"
@@ -47,7 +54,7 @@ fn a_step_that_may_have_been_edited_and_moved_is_rejected() {
 }
 
 #[test]
-fn edits_on_both_sides_of_a_wait_migrate() {
+fn edits_on_both_sides_of_a_wait_migrate_if_changed_requests_are_accepted() {
     let script = |before: &str, after: &str| {
         lines(&[
             &format!("send(Bank, {before})"),
@@ -67,7 +74,16 @@ fn edits_on_both_sides_of_a_wait_migrate() {
             r#"{ op: "mail" }), send(Bank, { op: "survey" }"#,
         ),
     ] {
-        assert!(TestRun::start(&old).migrated(&new).is_ok(), "{new}");
+        assert_eq!(
+            rejection(TestRun::start(&old), &new).accept_value(),
+            Some("requests")
+        );
+        assert!(
+            TestRun::start(&old)
+                .migrated_accepting(&new, changed_requests())
+                .is_ok(),
+            "{new}"
+        );
     }
     let exchanged = script(r#"{ op: "mail", v: 2 }"#, r#"{ op: "charge", cents: 6 }"#);
     assert!(matches!(
@@ -86,7 +102,11 @@ fn a_named_step_is_recognised_whatever_it_sends() {
         PACKED,
         r#"send(Bank, "charge", { as: "tip" })"#,
     ]);
-    assert!(named().migrated(&added).is_ok());
+    assert!(
+        named()
+            .migrated_accepting(&added, changed_requests())
+            .is_ok()
+    );
     let moved = lines(&[
         r#"send(Bank, "check")"#,
         PACKED,

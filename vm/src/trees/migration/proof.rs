@@ -1,15 +1,17 @@
 //! Checks that a run can safely continue at the position in the new program that the planner has proposed.
 //!
 //! Every step of both programs is assigned a *zone*: whether it lies before, at or after the run's position, and in
-//! which loop or branch, or else the other worker that it belongs to. Three conditions must hold:
+//! which loop or branch, or else the other worker that it belongs to. Four conditions must hold:
 //!
 //! - No step changes its zone, so that none runs twice and none is skipped ([`moves`]).
 //! - A request that an `attempt` repeats keeps its idempotency key ([`retries`]).
 //! - No completed step gains an undo, because the run has not recorded that undo ([`undos`]).
+//! - The sent requests or the remaining ones are unchanged ([`requests`]).
 //!
 //! Anything that cannot be proven counts as unsafe. The planner's pairs are not evidence that two steps are the same.
 
 mod moves;
+mod requests;
 mod retries;
 mod undos;
 mod view;
@@ -36,6 +38,9 @@ pub(super) fn check(
     } else {
         retries::check(comparison, &matching)?
     };
+    if !(accepted.requests || accepted.history) {
+        requests::check(comparison, accepted.order)?;
+    }
     if retries::loses_keys(comparison, &matching) {
         rules.push(Rule::LosesKeys);
     }
