@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import functools
 import os
@@ -103,15 +104,32 @@ def runtime(context: Context) -> None:
 
 
 def clippy_check() -> Check:
-    # With a directory of its own, it takes no lock that another build needs. It reads none of the files that npm bundles.
+    # With its own directory, it takes no lock that another build needs. It reads none of the files that npm bundles.
     command = ["cargo", "clippy", "--workspace", "--all-targets", "--locked", "--keep-going", "--", "-Dwarnings"]
     environment = {"CARGO_TARGET_DIR": str(TARGET / "clippy"), "TROUPE_CONSOLE_BUILD": "skip"}
     return Check("clippy", command, environment=environment, timeout_seconds=2 * HOUR_SECONDS)
 
 
+def share_dependencies_with_clippy() -> None:
+    """Copies the build scripts, their outputs and the macros, which would otherwise take half of Clippy's time."""
+    if (TARGET / "clippy").exists():
+        return
+    # Cargo writes a fingerprint last, so a build that is running cannot leave one here without its files.
+    for part in (".fingerprint", "build", "deps"):
+        for source in (TARGET / "debug" / part).iterdir():
+            if "troupe" not in source.name and (source.is_dir() or source.suffix in (".d", ".so", ".rlib", ".rmeta")):
+                copy = TARGET / "clippy/debug" / part / source.name
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                # The running build may have removed a temporary file.
+                with contextlib.suppress(OSError):
+                    (shutil.copytree if source.is_dir() else shutil.copy2)(source, copy)
+
+
 def prepare(context: Context) -> None:
     """Installs the large tools and runs Clippy, whose results later suites reuse. CI runs it on the idle cores."""
     install("seaweedfs", "jaeger", "chromium", "console")
+    context.troupe()
+    share_dependencies_with_clippy()
     context.run_alone(clippy_check())
 
 
@@ -184,9 +202,10 @@ def sdk(context: Context, is_long: bool = False) -> None:
         jobs=jobs,
     )
     # These read the directories in which the checks above build.
-    context.run_alone(
-        Check("PostgreSQL helpers", ["python3", "tests/operations/postgres_helper.py"]),
+    context.run(
         Check("applications", ["tests/sdk/applications.sh", *long, troupe]),
+        Check("PostgreSQL helpers", ["python3", "tests/operations/postgres_helper.py"]),
+        jobs=jobs,
     )
     if is_long:
         context.run_alone(Check("installed SDKs", ["python3", "tests/sdk/run.py", "--troupe", troupe, "--long"]))
