@@ -187,6 +187,10 @@ pub struct WorkerFacts {
     pub class: bool,
     /// Whether the worker is an async function or a class.
     pub is_async: bool,
+    /// Whether it is a command tree.
+    pub is_tree: bool,
+    /// Whether it is a tree that loops over messages for ever with a state, so one instance must get all of them.
+    pub accumulates: bool,
     /// Whether the worker receives values that JSON cannot express.
     pub preserves_values: bool,
     /// Whether it is a workflow: only a start begins a run, and an instance has only one.

@@ -33,7 +33,7 @@ fn as_stored(program: &Program, edition: Rules) -> Program {
         names_used: Vec::new(),
     };
     let operands = &mut content.workers[0].code.operands;
-    operands.truncate(operands.len() - 3);
+    operands.truncate(operands.len() - 4);
     if let Some(standard) = &mut content.code.standard {
         standard.rules = edition;
     }
@@ -129,4 +129,31 @@ fn a_running_tree_migrates_from_any_program_to_any_new_one() {
             assert_eq!(send(&mut sandbox, r#"{"other":1}"#), ["E-unaccepted"]);
         }
     }
+}
+
+#[test]
+fn a_run_does_not_combine_the_requests_of_two_programs() {
+    let order = |(deposit, rest): (u32, u32)| {
+        compile(&format!(
+            "export const Order = act(() => withState(() => {deposit}, cents => sequence(() => [
+                send(Bank, readState(cents, deposit => ({{ deposit }}))),
+                waitFor(m => m.shipped),
+                send(Bank, {{ rest: {rest} }}),
+            ])));"
+        ))
+    };
+    let old = order((30, 70));
+    let moves = |amounts, requests| {
+        let (new, accepted) = (
+            order(amounts),
+            AcceptedRisks {
+                requests,
+                ..AcceptedRisks::default()
+            },
+        );
+        let plan = Plan::new(&old, &new, "Order", accepted).unwrap();
+        plan.waits(&old, &new).iter().all(|(_, to)| to.is_ok())
+    };
+    assert!(moves((20, 70), false) && moves((30, 80), false));
+    assert!(!moves((20, 80), false) && moves((20, 80), true));
 }

@@ -132,6 +132,8 @@ impl Program for ModelProgram {
             class: false,
             labelled: false,
             is_async: false,
+            is_tree: false,
+            accumulates: false,
             preserves_values: false,
         })
     }

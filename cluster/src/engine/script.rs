@@ -138,6 +138,8 @@ impl Program for Script {
             labelled: worker.has_labels(),
             class: worker.class().is_some(),
             is_async: worker.is_async(),
+            is_tree: worker.is_tree(),
+            accumulates: worker.accumulates(),
             workflow: self.0.is_workflow(worker),
             preserves_values: self.0.rules().preserves_values() && worker.is_async(),
         })

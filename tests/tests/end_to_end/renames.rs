@@ -3,15 +3,32 @@
 use serde_json::json;
 use tests::cluster::{Cluster, Options};
 
-fn script(name: &str, options: &str) -> String {
+fn actor(name: &str, options: &str) -> String {
     format!(
         "import {{ actor }} from 'troupe';
 export const {name} = actor(class {{ cents = 0; add(cents: number): number {{ return this.cents += cents; }} }}, {options});"
     )
 }
 
+fn tree(name: &str, options: &str) -> String {
+    format!(
+        "export const {name} = act(() => withState(() => 0, cents => whileLoop(() => waitFor(m => m.type === 'add', add =>
+    sequence(() => [modifyState(cents, computeState([add], m => n => n + m.args[0])), reply(add, cents)])))),
+    {{ daemon: true, key: m => m.owner, ...{options} }});"
+    )
+}
+
 #[test]
 fn a_renamed_actor_without_a_manifest_does_not_start_empty() {
+    assert_keeps_its_state(actor);
+}
+
+#[test]
+fn a_renamed_tree_does_not_start_empty() {
+    assert_keeps_its_state(tree);
+}
+
+fn assert_keeps_its_state(script: fn(&str, &str) -> String) {
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
     let files = |name, options| json!([{ "name": "bank.ts", "source": script(name, options) }]);

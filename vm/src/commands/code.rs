@@ -28,6 +28,8 @@ pub struct Layout {
     pub handles: Vec<(Handle, BlockIndex)>,
     /// The decoded rules of a command tree or a reactive function.
     pub rules: Option<super::rules::TreeRules>,
+    /// Whether a tree with rules never ends, and receives all its messages in loops that have a state around them.
+    pub accumulates: bool,
 }
 
 impl Layout {

@@ -6,6 +6,51 @@ use super::instruction::{Block, BlockIndex, BlockKind, Instruction};
 impl ControlCode {
     /// Returns the positions of the waits for a message that can follow any of the given positions.
     pub(crate) fn waits_after(&self, layout: &Layout, from: impl Iterator<Item = u32>) -> Vec<u32> {
+        let is_reached = self.reached_after(layout, from, |_| true);
+        self.waits().filter(|at| is_reached[*at as usize]).collect()
+    }
+
+    /// Returns whether the wait `later` shares a `whileLoop` with the wait `current`, and cannot begin its iterations.
+    pub(crate) fn is_within_iteration(&self, layout: &Layout, later: u32, current: u32) -> bool {
+        let around_current = self.blocks_around(layout, current);
+        let mut shared = self.blocks_around(layout, later).into_iter().rev();
+        let innermost = shared
+            .find(|it| self.block(*it).kind == BlockKind::Loop && around_current.contains(it));
+        innermost.is_some_and(|block| {
+            let entry = self.block(block).start.checked_sub(1);
+            let passes = |at: u32| {
+                !matches!(
+                    self.instructions[at as usize],
+                    Instruction::BlockEnterAwait { .. }
+                )
+            };
+            !self.reached_after(layout, entry.into_iter(), passes)[later as usize]
+        })
+    }
+
+    /// Returns whether a run never ends by itself, and each wait is in a loop that keeps a state.
+    pub(super) fn accumulates(&self, layout: &Layout) -> bool {
+        let keeps_state = |wait: u32| {
+            let around = self.blocks_around(layout, wait);
+            let mut kinds = around.iter().map(|it| &self.block(*it).kind);
+            kinds.any(|it| matches!(it, BlockKind::State { .. }))
+                && kinds.any(|it| *it == BlockKind::Loop)
+        };
+        let can_complete = || {
+            let is_reached = self.reached_after(layout, std::iter::once(0), |_| true);
+            let mut all = self.instructions.iter().zip(is_reached);
+            all.any(|(it, is_reached)| is_reached && matches!(it, Instruction::TaskComplete { .. }))
+        };
+        self.waits().next().is_some() && self.waits().all(keeps_state) && !can_complete()
+    }
+
+    /// Returns for each instruction whether it can follow any of the given positions, by a way that `passes` allows.
+    fn reached_after(
+        &self,
+        layout: &Layout,
+        from: impl Iterator<Item = u32>,
+        passes: impl Fn(u32) -> bool,
+    ) -> Vec<bool> {
         let mut is_reached = vec![false; self.instructions.len()];
         let mut is_open = vec![false; self.blocks.len()];
         let mut pending = Vec::new();
@@ -22,10 +67,12 @@ impl ControlCode {
         while let Some(at) = pending.pop() {
             if let Some(seen @ false) = is_reached.get_mut(at as usize) {
                 *seen = true;
-                visit(at, &mut pending);
+                if passes(at) {
+                    visit(at, &mut pending);
+                }
             }
         }
-        self.waits().filter(|at| is_reached[*at as usize]).collect()
+        is_reached
     }
 
     /// Iterates over the positions of all waits for a message.

@@ -7,7 +7,7 @@ use js::data::Data;
 
 use super::instruction::{Instruction, Operand};
 
-/// What a tree may do with unmatched messages and with secrets.
+/// How a tree treats unmatched messages, secrets and the values of its sources.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TreeRules {
     /// The positions of the waits that dispose of other messages on purpose: those with `others: "drop"`, and each
@@ -17,6 +17,8 @@ pub struct TreeRules {
     pub secret_names: Vec<String>,
     /// The values of its variables that contain the placeholder of a secret.
     pub placeholders: Vec<String>,
+    /// Whether this is a reactive function beside workflows or actors, which reads and returns values as they do.
+    pub preserves_values: bool,
 }
 
 impl TreeRules {
@@ -29,6 +31,7 @@ impl TreeRules {
             list(waits.map(|at| Data::Number(f64::from(*at))).collect()),
             texts(&self.secret_names),
             texts(&self.placeholders),
+            Data::Boolean(self.preserves_values),
         ];
         operands.extend(parts.map(Operand::Value));
     }
@@ -42,6 +45,7 @@ impl TreeRules {
             Operand::Value(waits),
             Operand::Value(names),
             Operand::Value(placeholders),
+            Operand::Value(Data::Boolean(preserves_values)),
         ] = operands.get((result.0 as usize).checked_add(1)?..)?
         else {
             return None;
@@ -64,6 +68,7 @@ impl TreeRules {
                 .collect::<Option<_>>()?,
             secret_names: texts(names)?,
             placeholders: texts(placeholders)?,
+            preserves_values: *preserves_values,
         })
     }
 }

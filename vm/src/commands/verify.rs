@@ -37,6 +37,7 @@ pub fn verify(code: &ControlCode, worker_count: usize) -> Result<Layout, Control
         innermost: Vec::with_capacity(count),
         handles,
         rules: super::rules::TreeRules::of(&code.instructions, &code.operands),
+        accumulates: false,
     };
     check_blocks(code)?;
     check_operands(&code.operands)?;
@@ -62,6 +63,7 @@ pub fn verify(code: &ControlCode, worker_count: usize) -> Result<Layout, Control
         }
         .check()?;
     }
+    layout.accumulates = layout.rules.is_some() && code.accumulates(&layout);
     Ok(layout)
 }
 

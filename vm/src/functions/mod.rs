@@ -158,10 +158,10 @@ impl<'a> Functions<'a> {
 /// Makes the functions of a command tree behave alike in standard and restricted programs.
 #[inline]
 fn adapt_to(machine: &mut Machine<'_>, program: &Program, worker: &WorkerDefinition) {
-    if worker.tree_rules(machine.semantics).is_some() {
+    if let Some(rules) = worker.tree_rules(machine.semantics) {
         machine.state.parses_all_dates = true;
-        machine.state.compares_contents = program.is_standard();
-        machine.state.is_in_tree = program.is_standard() && !worker.options.reactive;
+        machine.state.is_in_tree = program.is_standard() && !rules.preserves_values;
+        machine.state.compares_contents = machine.state.is_in_tree;
     }
 }
 

@@ -513,6 +513,12 @@ impl WorkerDefinition {
         (self.layout.rules.as_ref()).filter(|_| semantics.follows_tree_rules())
     }
 
+    /// Returns whether the worker is a daemon by its form: a run for each message would start from an empty state each
+    /// time, and never end.
+    pub fn accumulates(&self) -> bool {
+        self.layout.accumulates && self.options.idle_ms.is_none() && !self.has_limit()
+    }
+
     /// Returns whether its runs wait for a slot under the option `limit`.
     pub fn has_limit(&self) -> bool {
         self.code.operands.contains(&Operand::Limiter)

@@ -13,5 +13,5 @@ pub(crate) use copies::{copy_source, copy_value, keeps_values_intact};
 pub use source::{KIND, Part, Source, instance_key, is_period, result_request};
 pub(crate) use source::{source_failure, subscription};
 pub(crate) use state::{Computed, Dependency, ReactiveState};
-pub(crate) use update::error_data;
 pub use update::{SourceUpdate, SourceValue, error_update, undefined_update};
+pub(crate) use update::{error_data, error_of};

@@ -10,17 +10,16 @@ use crate::language::pages::{name_of, pages, run_case};
 
 /// The cases whose output differs, by page and title.
 const DIFFERENT: &[(&str, &str)] = &[
-    // Only standard programs have array holes (L10.2).
-    ("26-", "arrays"),
-    ("31-", "holes are undefined"),
     // A restricted program fails where a standard one has the feature.
     ("32-", "bind"),
     // Both fail, and the script passes on the wording of the error.
     ("23-", "a captured Map"),
-    ("23-", "a captured array"),
-    ("31-", "all ways to mutate a state"),
+    ("31-", "ways to mutate a state"),
     ("31-", "locally created values are mutable"),
-    // The reactive functions of a standard program report errors as they do to workflows.
+];
+
+/// The further cases that differ beside a workflow, where reactive functions word their errors in its terms.
+const DIFFERENT_BESIDE_WORKFLOWS: &[(&str, &str)] = &[
     ("20-", "dependency cycle"),
     ("20-", "dependency cycle that forms later"),
     ("20-", "function from another module"),
@@ -62,7 +61,7 @@ fn compiled(case: &Case) -> Option<Program> {
 }
 
 /// Appends a text to each restricted script, and compares the outputs.
-fn assert_same_results(addition: &str) {
+fn assert_same_results(addition: &str, exceptions: &[(&str, &str)]) {
     let mut failures = Vec::new();
     let mut different = BTreeSet::new();
     let mut count = 0;
@@ -82,7 +81,7 @@ fn assert_same_results(addition: &str) {
                 continue;
             }
             let is_listed = |it: &&(&str, &str)| page.starts_with(it.0) && case.title == it.1;
-            match DIFFERENT.iter().find(is_listed) {
+            match exceptions.iter().find(is_listed) {
                 Some(listed) => drop(different.insert(*listed)),
                 None => failures.push(format!(
                     "{page}: {}\n--- as written\n{expected}--- with the addition\n{actual}",
@@ -93,12 +92,12 @@ fn assert_same_results(addition: &str) {
     }
     assert!(count > 300, "only {count} cases are restricted programs");
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-    assert_eq!(different, DIFFERENT.iter().copied().collect());
+    assert_eq!(different, exceptions.iter().copied().collect());
 }
 
 #[test]
 fn a_class_in_its_file_does_not_change_the_result_of_a_tree() {
-    assert_same_results(";class Unused {}\n");
+    assert_same_results(";class Unused {}\n", DIFFERENT);
 }
 
 /// The workflow is not exported, so each case still runs the same worker.
@@ -106,5 +105,6 @@ fn a_class_in_its_file_does_not_change_the_result_of_a_tree() {
 fn a_workflow_in_its_file_does_not_change_the_result_of_a_tree() {
     assert_same_results(
         ";import { workflow as unusedWorkflow } from 'troupe'; const Unused = unusedWorkflow(async () => 1);\n",
+        &[DIFFERENT, DIFFERENT_BESIDE_WORKFLOWS].concat(),
     );
 }

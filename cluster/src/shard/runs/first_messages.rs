@@ -13,6 +13,7 @@ use crate::message::{Message, ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::turns::deliver::values::refusal_by_tree;
 use crate::shard::turns::deliver::{
     GENERATED_KEY_PREFIX, generated_key, is_generated, key_of_call,
 };
@@ -228,6 +229,10 @@ impl Workers {
         }
         if facts.is_some_and(|facts| facts.workflow) {
             return self.deliver_to_workflow(message, program);
+        }
+        let semantics = self.routing.records.semantics;
+        if let Some(error) = facts.and_then(|facts| refusal_by_tree(&message, facts, semantics)) {
+            return self.routing.refuse(message, &error);
         }
         let spawn = Spawn {
             stamp: message.stamp.clone(),

@@ -292,7 +292,7 @@ impl Records {
             self.leave_script(false);
             self.charge(instructions);
             key
-        } else if facts.daemon {
+        } else if facts.daemon || facts.accumulates && self.semantics.follows_tree_rules() {
             Ok(DEFAULT_KEY.to_owned())
         } else {
             Ok(match message.intent.call_id() {

@@ -5,7 +5,7 @@
 use api::ObsoleteView;
 use cluster::SystemState;
 use transport::Namespace;
-use vm::WorkerDefinition;
+use vm::{Program, WorkerDefinition};
 
 use super::{Deployed, Deployment, Scripts, is_same_file};
 use crate::gateway::GatewayError;
@@ -94,6 +94,27 @@ fn exported(programs: &[Deployed]) -> Vec<(&Deployed, &WorkerDefinition)> {
         workers.extend(own.map(|worker| (each, worker)));
     }
     workers
+}
+
+/// The kinds of worker that a rename keeps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Workflow,
+    Actor,
+    Tree,
+}
+
+impl Kind {
+    /// Returns `None` for a worker without the option `formerNames`: a reactive function, or an async `act`.
+    fn of(program: &Program, worker: &WorkerDefinition) -> Option<Kind> {
+        if worker.is_tree() {
+            Some(Kind::Tree)
+        } else if program.is_workflow(worker) {
+            Some(Kind::Workflow)
+        } else {
+            program.is_actor(&worker.name).then_some(Kind::Actor)
+        }
+    }
 }
 
 impl Deployment {
@@ -231,10 +252,8 @@ impl Deployment {
         each: &Deployed,
         worker: &WorkerDefinition,
     ) -> Result<Option<String>, GatewayError> {
-        if names.is_deployed(&worker.name)
-            || is_declared_new(worker)
-            || !each.program.rules_of(&worker.name).has_workflows()
-        {
+        let kind = Kind::of(&each.program, worker);
+        if names.is_deployed(&worker.name) || is_declared_new(worker) || kind.is_none() {
             return Ok(None);
         }
         let namespace = names.namespace;
@@ -245,12 +264,8 @@ impl Deployment {
                 continue;
             }
             let old = self.program_by(namespace, &name, id).await;
-            let is_other_kind = old.is_some_and(|old| {
-                old.rules_of(&name).has_workflows()
-                    && old
-                        .worker(&name)
-                        .is_some_and(|it| old.is_workflow(it) != each.program.is_workflow(worker))
-            });
+            let old_kind = old.and_then(|old| Kind::of(&old, old.worker(&name)?));
+            let is_other_kind = old_kind.is_some_and(|it| Some(it) != kind);
             if !is_other_kind && self.contents_of(namespace, &name).await?.has_data {
                 gone.push(names.system.present_name(namespace, &name).to_owned());
                 options.push(names.option_for(worker, &name));

@@ -43,9 +43,6 @@ impl<'a> Compiler<'a> {
         if self.require(call) {
             return;
         }
-        if !self.is_standard() {
-            self.reject_locale(call);
-        }
         self.check_built_in_call(&call.callee);
         let may_read_late =
             !call.optional && call.arguments.iter().all(is_side_effect_free_argument);
@@ -90,23 +87,6 @@ impl<'a> Compiler<'a> {
                 duration_ms(self.variables.constant_text(symbol)?)
             }
             _ => None,
-        }
-    }
-
-    /// Rejects the methods whose result depends on a locale, because a restricted program has none.
-    fn reject_locale(&mut self, call: &CallExpression<'a>) {
-        let Expression::StaticMemberExpression(member) = &call.callee else {
-            return;
-        };
-        let has_locale = match member.property.name.as_str() {
-            "localeCompare" | "toLocaleString" | "toLocaleDateString" | "toLocaleTimeString" => {
-                true
-            }
-            "toLocaleLowerCase" | "toLocaleUpperCase" => !call.arguments.is_empty(),
-            _ => false,
-        };
-        if has_locale {
-            self.reject(Construct::Locale, member.property.span);
         }
     }
 

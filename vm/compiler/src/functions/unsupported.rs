@@ -26,7 +26,6 @@ pub(super) enum Construct {
     Intrinsic,
     DeleteName,
     EnumValue,
-    Locale,
 }
 
 /// The name and hint of each construct.
@@ -102,11 +101,6 @@ const TEXTS: &[(Construct, &str, &str)] = &[
         "an enum member without a value after a computed one",
         "initialize it with a number or a string",
     ),
-    (
-        Construct::Locale,
-        "methods with a locale",
-        "write your own formatting function",
-    ),
 ];
 
 /// Parser errors that say a construct is in the wrong place, for constructs with advice of their own.
@@ -137,7 +131,7 @@ impl Construct {
 
     pub(super) fn diagnostic(self, span: vm::source::Span) -> Diagnostic {
         let (name, hint) = self.texts();
-        let is_plural = matches!(self, Construct::Intrinsic | Construct::Locale);
+        let is_plural = self == Construct::Intrinsic;
         let verb = if is_plural { "are" } else { "is" };
         let message = format!("{name} {verb} not supported");
         Diagnostic::error(codes::REFUSED, span, message).with_hint(hint)

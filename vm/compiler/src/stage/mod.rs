@@ -12,6 +12,7 @@ mod expand;
 mod host;
 mod misuse;
 mod names;
+mod object_model;
 mod options;
 mod pruning;
 mod randomness;
@@ -187,7 +188,9 @@ fn compile_once(
         )
     });
     let mut limits = limits.clone();
-    let module = restricted.filter(Result::is_ok).unwrap_or_else(|| {
+    let restricted =
+        restricted.filter(|it| it.is_ok() && !object_model::needs_standard(&graph.sources));
+    let module = restricted.unwrap_or_else(|| {
         import_errors.extend(crate::runtime::add_to(&mut graph, &limits));
         if has_module_timers {
             import_errors.extend(crate::runtime::add_module_timers(&mut graph, &limits));
@@ -356,6 +359,10 @@ fn evaluate<'p>(
     let rules = has_trees.then(|| secrets::of_program(graph, stage.sources));
     for (spec, tree) in specs.into_iter().zip(&trees) {
         let rules = rules.clone().filter(|_| spec.tasks.is_none());
+        let rules = rules.map(|rules| TreeRules {
+            preserves_values: spec.options.reactive && graph.api_use().has_workflows(),
+            ..rules
+        });
         match define(stage, spec, tree, &functions, rules) {
             Ok(worker) => workers.push(worker),
             Err(error) => errors.add(*error),

@@ -137,6 +137,9 @@ pub(super) fn scan(
         return (search.found, Vec::new());
     }
     search.found.defines_trees |= search.uses_act;
+    if search.imports_other_act {
+        search.errors.clear();
+    }
     (search.found, search.errors)
 }
 
@@ -149,6 +152,8 @@ struct Search<'v, 'a> {
     uses_act: bool,
     /// Whether the file has an `act` of its own.
     declares_act: bool,
+    /// Whether its `act` comes from another file. Only the build stage can tell what that function accepts.
+    imports_other_act: bool,
     errors: Vec<Diagnostic>,
 }
 
@@ -175,6 +180,7 @@ impl<'a> Visit<'a> for Search<'_, 'a> {
             let local = specifier.local().name.as_str();
             if import.source.value != "troupe" {
                 // Another file may pass on the `act` of "troupe", so its use still counts.
+                self.imports_other_act |= local == "act";
                 continue;
             }
             match specifier {

@@ -25,8 +25,8 @@ impl Run<'_> {
         let to = self.target(&target, "call")?;
         let value = self.evaluate(message)?;
         let explicit = self.explicit_key(message)?;
-        let message = self.normalise(&value)?;
-        let message = self.with_own_secrets(&to, message)?;
+        let body = self.normalise(&value)?;
+        let message = self.with_own_secrets(&to, body, || self.inputs_of(message))?;
         let timeout_ms = self.timeout_ms(timeout)?;
         let number = self.number_of_call(timeout, retry);
         let terms = self.request_options(&to, &message, explicit, (timeout_ms, retry));
@@ -83,9 +83,9 @@ impl Run<'_> {
     pub(super) fn reply(
         &mut self,
         handle: Handle,
-        message: OperandIndex,
+        operand: OperandIndex,
     ) -> Result<Flow, ScriptError> {
-        let value = self.evaluate(message)?;
+        let value = self.evaluate(operand)?;
         let message = self.normalise(&value)?;
         let position = self.slot_of(handle)?;
         let (to, intent) = match self.slot(position)? {
@@ -111,7 +111,7 @@ impl Run<'_> {
             }
             _ => return Err(self.no_sender()),
         };
-        let message = self.with_own_secrets(&to, message)?;
+        let message = self.with_own_secrets(&to, message, || self.inputs_of(operand))?;
         self.count_send()?;
         self.effects.push(Effect::Send {
             to,

@@ -161,6 +161,13 @@ impl<'a> Run<'a> {
         Ok(result)
     }
 
+    /// Returns the arguments of the function, and the values and errors of its sources.
+    fn values_read(&self, state: &ReactiveState) -> Vec<Data> {
+        let known = state.sources.iter().filter_map(|it| it.value.as_ref());
+        let values = known.map(|(SourceValue::Value(it) | SourceValue::Error(it))| it.clone());
+        values.chain([self.next.config.as_ref().clone()]).collect()
+    }
+
     /// Starts reading a source. Returns whether its value is available immediately.
     fn open(&mut self, state: &mut ReactiveState, source: Data) -> Result<bool, ScriptError> {
         // The source is already subscribed, but has sent no value yet.
@@ -191,7 +198,7 @@ impl<'a> Run<'a> {
             Source::Effect { service, request } => {
                 let run = self.identity.run;
                 let to = Target::Address(service);
-                let message = self.with_own_secrets(&to, request)?;
+                let message = self.with_own_secrets(&to, request, || self.values_read(state))?;
                 self.effects.push(Effect::Send {
                     to,
                     message,

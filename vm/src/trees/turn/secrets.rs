@@ -1,15 +1,18 @@
 //! Keeps a caller's data from selecting a secret in a request to `Http`.
 //!
 //! The node replaces any placeholder and any `{ secret: NAME }`, because stored programs rely on that. A tree may use only
-//! those that its program has recorded. `runtime/api/secrets.ts` does the same for workflows and actors.
+//! those that its program has recorded, and never one that the data behind the request selects. A tree's functions are pure,
+//! so that data is known exactly. `runtime/api/secrets.ts` guards the placeholders of workflows and actors.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use js::codes;
 use js::data::{Data, PropertyTable};
 use js::error::ScriptError;
+use js::limits::Limits;
 
 use super::Run;
+use crate::commands::instruction::{Operand, OperandIndex};
 use crate::commands::rules::TreeRules;
 use crate::placeholder::MARKER;
 use crate::protocol::Target;
@@ -22,24 +25,68 @@ const ENCODED_MARKERS: [&str; 3] = ["dHJvdXBlX3NlY3Jl", "cm91cGVfc2VjcmV0", "b3V
 
 impl Run<'_> {
     /// Returns a message in which only the program's own secrets can be used, or an error if it names another.
-    pub(super) fn with_own_secrets(&self, to: &Target, message: Data) -> Result<Data, ScriptError> {
-        match (to, self.definition.tree_rules(self.semantics)) {
-            (Target::Address(to), Some(rules)) if to.name == "Http" => restricted(message, rules)
-                .map_err(|problem| {
-                    self.at_command(ScriptError::new(codes::NOT_A_MESSAGE, problem))
-                }),
-            _ => Ok(message),
+    /// `inputs` returns the data from which the message was computed.
+    pub(super) fn with_own_secrets(
+        &self,
+        to: &Target,
+        message: Data,
+        inputs: impl Fn() -> Vec<Data>,
+    ) -> Result<Data, ScriptError> {
+        let rules = match (to, self.definition.tree_rules(self.semantics)) {
+            (Target::Address(to), Some(rules)) if to.name == "Http" => rules,
+            _ => return Ok(message),
+        };
+        let limits = self.functions.limits();
+        let is_foreign = |name: &str| inputs().iter().any(|it| selects(it, name, limits));
+        restricted(message, rules, is_foreign)
+            .map_err(|problem| self.at_command(ScriptError::new(codes::NOT_A_MESSAGE, problem)))
+    }
+
+    /// Returns the messages, replies, states and `config` that an operand reads.
+    pub(super) fn inputs_of(&self, operand: OperandIndex) -> Vec<Data> {
+        let mut inputs = Vec::new();
+        let mut unread = vec![operand];
+        while let Some(next) = unread.pop() {
+            match self.definition.code.operands.get(next.0 as usize) {
+                Some(Operand::Handle(handle)) => inputs.extend(self.value_of(*handle)),
+                Some(Operand::Config) => inputs.push(self.next.config.as_ref().clone()),
+                Some(other) => unread.extend(other.parts()),
+                None => {}
+            }
         }
+        inputs
     }
 }
 
-fn restricted(request: Data, rules: &TreeRules) -> Result<Data, String> {
+/// Returns whether a value contains `{ secret: name }`, also as JSON text that a function could parse.
+fn selects(data: &Data, name: &str, limits: &Limits) -> bool {
+    let within = |part: &Data| selects(part, name, limits);
+    match data {
+        Data::Object(object) => {
+            text_of(data, "secret") == name || object.properties().iter().any(|(_, it)| within(it))
+        }
+        Data::Array(array) => array.items().iter().any(within),
+        Data::Map(map) => (map.entries().iter()).any(|(key, it)| within(key) || within(it)),
+        Data::Set(set) => set.values().iter().any(within),
+        Data::Error(error) => error.properties().iter().any(|(_, it)| within(it)),
+        Data::Text(text) => {
+            Data::from_json(&text.to_string_lossy(), limits).is_ok_and(|parsed| within(&parsed))
+        }
+        _ => false,
+    }
+}
+
+fn restricted(
+    request: Data,
+    rules: &TreeRules,
+    is_foreign: impl Fn(&str) -> bool,
+) -> Result<Data, String> {
     let Data::Object(fields) = &request else {
         return Ok(request);
     };
     if let Some(Data::Object(headers)) = request.property("headers") {
         for (name, value) in headers.properties().iter() {
-            check_header(&name.to_string_lossy(), value, rules)?;
+            check_header(&name.to_string_lossy(), value, rules, &is_foreign)?;
         }
     }
     let url = text_of(&request, "url");
@@ -67,13 +114,26 @@ fn restricted(request: Data, rules: &TreeRules) -> Result<Data, String> {
     Data::object(fields).map_err(|_| "the request is nested too deeply".to_owned())
 }
 
-fn check_header(name: &str, value: &Data, rules: &TreeRules) -> Result<(), String> {
-    if value.property("secret").is_some() && !rules.secret_names.contains(&text_of(value, "secret"))
-    {
-        return Err(format!(
-            "the header `{name}` selects a secret that the script does not name; write the name in the script, as in \
-             `{{ secret: \"stripe\" }}`"
-        ));
+fn check_header(
+    name: &str,
+    value: &Data,
+    rules: &TreeRules,
+    is_foreign: impl Fn(&str) -> bool,
+) -> Result<(), String> {
+    if value.property("secret").is_some() {
+        let secret = text_of(value, "secret");
+        if !rules.secret_names.contains(&secret) {
+            return Err(format!(
+                "the header `{name}` selects a secret that the script does not name; write the name in the script, as in \
+                 `{{ secret: \"stripe\" }}`"
+            ));
+        }
+        if is_foreign(&secret) {
+            return Err(format!(
+                "the header `{name}` selects a secret, and so does a message, state or `config` that the request reads; \
+                 select secrets only in the request itself"
+            ));
+        }
     }
     let Some(text) = value.as_text().map(|it| it.to_string_lossy()) else {
         return Ok(());

@@ -22,8 +22,8 @@ impl<'a> Run<'a> {
         let to = self.target(&target, "send")?;
         let value = self.evaluate(message)?;
         let explicit = self.explicit_key(message)?;
-        let message = self.normalise(&value)?;
-        let message = self.with_own_secrets(&to, message)?;
+        let body = self.normalise(&value)?;
+        let message = self.with_own_secrets(&to, body, || self.inputs_of(message))?;
         self.count_send()?;
         let key = self.step_key(&to, &message, explicit);
         // An earlier run may have used the same explicit key.

@@ -29,7 +29,15 @@ impl Run<'_> {
             Vec::new()
         } else {
             let branches = self.next.branches.iter();
-            code.waits_after(layout, branches.map(|it| it.instruction))
+            let mut later = code.waits_after(layout, branches.map(|it| it.instruction));
+            // A message for the middle of an iteration may be early, or a duplicate from the last one. If it were kept, a
+            // second approval would approve the next request.
+            later.retain(|at| {
+                !waits
+                    .iter()
+                    .any(|now| code.is_within_iteration(layout, *at, *now))
+            });
+            later
         };
         // A loop could keep every message for ever for a wait whose predicate is not known yet.
         let trusts_refs = is_busy || !waits.iter().any(|at| code.is_in_loop(layout, *at));

@@ -6,7 +6,7 @@
 use super::{Flow, Run};
 use crate::commands::instruction::{Instruction, OperandIndex, Timeout};
 use crate::protocol::{CallId, Effect, End, Note};
-use crate::reactive::{Source, SourceUpdate, SourceValue, source_failure, subscription};
+use crate::reactive::{Source, SourceUpdate, SourceValue, error_of, source_failure, subscription};
 use crate::trees::{Slot, Wait};
 use js::codes;
 use js::data::{Address, Data};
@@ -70,7 +70,11 @@ impl Run<'_> {
             return Ok(None);
         };
         self.switch(at)?;
-        let update = SourceUpdate::from_data(body);
+        let mut update = SourceUpdate::from_data(body);
+        let rules = self.definition.tree_rules(self.semantics);
+        if rules.is_some_and(|it| !it.preserves_values) {
+            update.current = update.current.map(as_json);
+        }
         if matches!(self.branch().wait, Wait::Sources(_)) {
             return self.receive_source_update(id.number, update, version);
         }
@@ -121,5 +125,19 @@ impl Run<'_> {
         let mut failure = self.at_command(ScriptError::new(codes::SOURCE_FAILED, problem));
         failure.value = Some(error);
         self.raise(failure, true)
+    }
+}
+
+/// Converts the value of a source that preserves values, as a message from it would be converted.
+fn as_json(current: SourceValue) -> SourceValue {
+    match current {
+        SourceValue::Error(error) => SourceValue::Error(error.to_plain()),
+        SourceValue::Value(value) if value.is_omitted() => SourceValue::Value(Data::Undefined),
+        SourceValue::Value(value) => match value.refusal(false) {
+            Some(refusal) => {
+                SourceValue::Error(error_of(codes::NOT_A_MESSAGE, &refusal.to_string()))
+            }
+            None => SourceValue::Value(value.to_plain()),
+        },
     }
 }

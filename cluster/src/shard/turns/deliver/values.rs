@@ -1,7 +1,11 @@
-//! Refuses a message whose [tagged values](vm::data::tagged) its receiver cannot get, instead of changing them.
+//! Refuses a message that its receiver would misread: one whose [tagged values](vm::data::tagged) it cannot get, or a
+//! call that only a workflow understands.
 
-use vm::Intent;
+use vm::reserved::{RESULT, START};
+use vm::{Intent, Semantics};
 
+use super::argument_of;
+use crate::engine::WorkerFacts;
 use crate::entries::dispatch::ServiceError;
 use crate::message::{Message, Parcel};
 use crate::record::{Failure, MessageFate};
@@ -20,6 +24,30 @@ pub(crate) fn refusal(message: &Message, preserves_values: bool) -> Option<Servi
     })
 }
 
+/// Returns the error for `start` or `resultOf` with a command tree, which would run without its input.
+pub(crate) fn refusal_by_tree(
+    message: &Message,
+    facts: WorkerFacts,
+    semantics: Semantics,
+) -> Option<ServiceError> {
+    let is_for_workflow = |kind| argument_of(message, kind).is_some();
+    let is_refused = facts.is_tree
+        && semantics.follows_tree_rules()
+        && message.from.is_some()
+        && message.intent.call_id().is_some()
+        && [START, RESULT].into_iter().any(is_for_workflow);
+    is_refused.then(|| {
+        let reason = format!(
+            "{} is a command tree, and `start` and `resultOf` need a workflow; use `spawn`, `call` or `send`",
+            message.to.name()
+        );
+        ServiceError {
+            status: Some(422),
+            ..ServiceError::new(vm::codes::NOT_A_MESSAGE.code, reason, false)
+        }
+    })
+}
+
 impl Routing {
     /// Like [`refusal`], for a message to a running instance.
     pub(crate) fn refusal_by(
@@ -27,14 +55,13 @@ impl Routing {
         instance: &Instance,
         message: &Message,
     ) -> Result<Option<ServiceError>, ShardError> {
-        if message.from.is_none() || message.body.tagged().is_none() {
+        let is_call = message.intent.call_id().is_some();
+        if message.from.is_none() || !is_call && message.body.tagged().is_none() {
             return Ok(None);
         }
         let facts = self.program_of(instance)?.worker(&instance.record.worker);
-        Ok(refusal(
-            message,
-            facts.is_some_and(|facts| facts.preserves_values),
-        ))
+        let by_tree = facts.and_then(|it| refusal_by_tree(message, it, self.records.semantics));
+        Ok(by_tree.or_else(|| refusal(message, facts.is_some_and(|it| it.preserves_values))))
     }
 
     /// Fails the call of a refused message, or makes the message a dead letter.

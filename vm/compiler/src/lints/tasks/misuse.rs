@@ -1,7 +1,7 @@
-//! Reports the uses of the command tree API that would always fail in a standard program.
+//! Reports the uses of the API that would always fail in a workflow or an actor, such as the commands of trees.
 
 use oxc_ast::AstKind;
-use oxc_ast::ast::CallExpression;
+use oxc_ast::ast::{CallExpression, Expression};
 use oxc_span::GetSpan;
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
@@ -26,6 +26,7 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
             found.push(error);
         }
         found.extend(global_as_target(script, call));
+        found.extend(saga_with_parameter(script, call));
     }
     found
 }
@@ -51,6 +52,37 @@ fn tree_command<'a>(
     Some(Diagnostic {
         hint: replacement(name).map(str::to_owned),
         ..Diagnostic::error(codes::STAGE, call.callee.span().into(), message)
+    })
+}
+
+fn saga_with_parameter<'a>(
+    script: &Script<'_, '_, 'a>,
+    call: &'a CallExpression<'a>,
+) -> Option<Diagnostic> {
+    let parameters = match argument(call, 0).filter(|_| script.callee(call) == Some("saga"))? {
+        Expression::ArrowFunctionExpression(body) if body.r#async => &body.params,
+        Expression::FunctionExpression(body) if body.r#async => &body.params,
+        _ => return None,
+    };
+    let parameter = parameters
+        .items
+        .first()
+        .filter(|it| it.initializer.is_none())?;
+    let symbol = parameter.pattern.get_binding_identifier()?.symbol_id();
+    let is_call_of_parameter = |call: &&CallExpression<'a>| {
+        let callee = call
+            .callee
+            .get_identifier_reference()
+            .filter(|_| !call.optional);
+        callee.is_some_and(|it| script.symbol(it) == Some(symbol))
+    };
+    script.calls.iter().any(is_call_of_parameter).then(|| {
+        Diagnostic::error(
+            codes::STAGE,
+            parameter.span.into(),
+            "`saga` passes nothing to its function",
+        )
+        .with_hint("give the step an undo: `step(name, () => …, { undo: result => … })`")
     })
 }
 

@@ -34,6 +34,7 @@ const OPTIONS: &[&str] = &[
     "onIdle",
     "onChildTimeout",
     "budget",
+    "formerNames",
 ];
 
 /// The largest `budget`. A node's setting `budget_max` is usually lower.
@@ -118,7 +119,7 @@ fn options<'p>(
     let is_class = tasks.as_ref().is_some_and(|tasks| tasks.class.is_some());
     let mut known = [OPTIONS, if is_class { &tasks::CLASS_OPTIONS } else { &[] }].concat();
     if tasks.is_some() {
-        known.extend(["fields", "formerNames"]);
+        known.push("fields");
     }
     let given = arguments
         .optional(1)

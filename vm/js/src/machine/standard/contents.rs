@@ -94,13 +94,15 @@ impl<'p> Machine<'p> {
         Ok(None)
     }
 
-    /// Returns whether a node is from deploy time, and the script's own code is running. Packages rely on the identity
-    /// of empty objects.
+    /// Returns whether a command tree is running the script's own code, and not that of a package.
+    pub(crate) fn runs_tree_code(&self) -> bool {
+        let details = || self.code.details(self.running_functions().next()?);
+        self.state.is_in_tree && details().is_some_and(|it| it.origin == FileOrigin::Script)
+    }
+
+    /// Returns whether a node is from deploy time. Packages rely on the identity of their empty objects.
     fn is_constant(&self, id: HeapId) -> bool {
-        let running = self.running_functions().next();
-        let details = running.and_then(|function| self.code.details(function));
-        (id.index() as usize) < self.heap.nodes.base().nodes.len()
-            && details.is_some_and(|it| it.origin == FileOrigin::Script)
+        (id.index() as usize) < self.heap.nodes.base().nodes.len() && self.runs_tree_code()
     }
 
     fn may_have_content(&self, id: HeapId) -> bool {
@@ -138,24 +140,23 @@ impl<'p> Machine<'p> {
             return Ok(false);
         }
         let node = self.node(id);
-        let prototype = match node.class {
+        let inherits = |prototype: Intrinsic| node.prototype == Some(prototype.id());
+        let is_built_in = match node.class {
             Class::Frozen | Class::RegExp => return Ok(true),
-            Class::Object => Intrinsic::ObjectPrototype,
-            Class::Array => Intrinsic::ArrayPrototype,
-            Class::Date => Intrinsic::DatePrototype,
-            Class::Map => Intrinsic::MapPrototype,
-            Class::Set => Intrinsic::SetPrototype,
-            _ => return Ok(false),
+            Class::Object => inherits(Intrinsic::ObjectPrototype) || node.prototype.is_none(),
+            Class::Array => inherits(Intrinsic::ArrayPrototype),
+            Class::Date => inherits(Intrinsic::DatePrototype),
+            Class::Map => inherits(Intrinsic::MapPrototype),
+            Class::Set => inherits(Intrinsic::SetPrototype),
+            Class::Error => self.is_restricted_error(&Value::Node(id)),
+            _ => false,
         };
-        let is_visible = |attributes: Attributes| {
-            attributes.has(Attributes::ENUMERABLE) && !attributes.has(Attributes::ACCESSOR)
+        // The message and the stack of an error are not enumerable.
+        let is_data = |attributes: Attributes| {
+            (node.class == Class::Error || attributes.has(Attributes::ENUMERABLE))
+                && !attributes.has(Attributes::ACCESSOR)
         };
-        if node.prototype != Some(prototype.id())
-            || !node
-                .properties
-                .iter()
-                .all(|entry| is_visible(entry.attributes()))
-        {
+        if !is_built_in || !node.properties.iter().all(|it| is_data(it.attributes())) {
             return Ok(false);
         }
         let entries = node.entries().into_iter().flat_map(Entries::iter);

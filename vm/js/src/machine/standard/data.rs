@@ -422,9 +422,10 @@ impl<'p> Machine<'p> {
         if is_error {
             names.extend(["name".into(), "message".into()]);
         }
+        let keeps_cause = is_error && !is_message && self.state.is_in_tree;
         for key in self.own_keys(id)? {
             if let Some(name) = key.to_text()
-                && self.is_enumerable(id, &key)?
+                && (keeps_cause && key.is("cause") || self.is_enumerable(id, &key)?)
             {
                 names.push(name);
             }

@@ -345,7 +345,11 @@ impl<'p> Machine<'p> {
             return Ok(());
         };
         let message = "a function of a command tree cannot modify a value that was captured at deployment; copy it first, or keep it in state";
-        let mut trap = Trap::fatal(codes::FROZEN, message);
+        let mut trap = if self.state.is_in_tree {
+            self.coded_error(codes::FROZEN, message)
+        } else {
+            Trap::fatal(codes::FROZEN, message)
+        };
         trap.0.call_sites = sites;
         Err(trap)
     }

@@ -18,7 +18,7 @@ pub(super) static FAMILY: Family = Family {
         "Object.prototype.toLocaleString" / 0 => |machine, this, _| machine.invoke(this, "toString", &[]);
         "Object.prototype.toString" / 0 => to_string;
         "Object.prototype.valueOf" / 0 => |machine, this, _| machine.to_object(this).map(Value::Node);
-        "get Object.prototype.__proto__" / 0 => |machine, this, _| prototype_of(machine, this);
+        "get Object.prototype.__proto__" / 0 => get_proto;
         "set Object.prototype.__proto__" / 1 => set_proto;
         "Object.prototype.__defineGetter__" / 2 => |machine, this, arguments| define_accessor(machine, this, arguments, true);
         "Object.prototype.__defineSetter__" / 2 => |machine, this, arguments| define_accessor(machine, this, arguments, false);
@@ -86,13 +86,23 @@ fn to_string<'p>(machine: &mut Machine<'p>, this: &Value<'p>, _: &[Value<'p>]) -
     }
 }
 
+/// In the code of a command tree, `__proto__` is an ordinary key, as it is in a restricted program.
+fn get_proto<'p>(machine: &mut Machine<'p>, this: &Value<'p>, _: &[Value<'p>]) -> Completion<'p> {
+    if machine.runs_tree_code() {
+        return Ok(Value::Undefined);
+    }
+    prototype_of(machine, this)
+}
+
 fn set_proto<'p>(
     machine: &mut Machine<'p>,
     this: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     require_value(machine, this)?;
-    if let prototype @ (Value::Node(_) | Value::Null) = argument(arguments, 0) {
+    if let (true, Value::Node(object)) = (machine.runs_tree_code(), this) {
+        machine.create_property(*object, "__proto__", *argument(arguments, 0))?;
+    } else if let prototype @ (Value::Node(_) | Value::Null) = argument(arguments, 0) {
         set_prototype(machine, this, prototype.as_node())?;
     }
     Ok(Value::Undefined)
