@@ -109,10 +109,7 @@ fn a_worker_with_unsafe_rules_is_a_problem_until_its_next_deploy() {
     let stored = Stored::open(ASYNC_ACT);
     assert_eq!(stored.model_of("Receipt"), "stored-async");
     let listed = stored.troupe(&["problems", "Receipt"]).expect_code(0);
-    listed.prints(&[
-        "Receipt (fixes.js) was compiled with unsafe rules",
-        "port it",
-    ]);
+    listed.prints(&["Receipt) was compiled with unsafe rules", "port it"]);
     assert!(!listed.stdout.contains("Invoice"), "{}", listed.stdout);
 
     let mut expected = stored.unsafe_workers();

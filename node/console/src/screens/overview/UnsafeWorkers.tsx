@@ -2,7 +2,7 @@
 import { Alert, List } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { TriangleAlert } from "lucide-react";
-import type { ReactElement } from "react";
+import { Fragment, type ReactElement } from "react";
 import { AppLink } from "../../components/links";
 import { paths } from "../../lib/paths";
 import { problemsQuery } from "./problems";
@@ -14,11 +14,18 @@ export function UnsafeWorkers(): ReactElement | null {
   return (
     <Alert color="yellow" role="note" title="Workers with unsafe rules" icon={<TriangleAlert size={16} />}>
       <List size="sm" spacing={4} style={{ overflowWrap: "anywhere" }}>
-        {workers.map(({ worker, message }) => (
-          <List.Item key={worker}>
-            <AppLink href={paths.worker(worker)} td="underline">
-              {worker}
-            </AppLink>
+        {[...new Set(workers.map((it) => it.message))].map((message) => (
+          <List.Item key={message}>
+            {workers
+              .filter((it) => it.message === message)
+              .map(({ worker }, at) => (
+                <Fragment key={worker}>
+                  {at > 0 && ", "}
+                  <AppLink href={paths.worker(worker)} td="underline">
+                    {worker}
+                  </AppLink>
+                </Fragment>
+              ))}
             : {message}
           </List.Item>
         ))}

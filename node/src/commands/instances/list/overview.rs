@@ -1,5 +1,7 @@
 //! `troupe problems` and `troupe activity`: the failures and the activity of a namespace or worker.
 
+use std::collections::BTreeMap;
+
 use api::{ActivityPage, CountPage, ProblemPage};
 
 use crate::arguments::{ActivityArguments, Output, ProblemsArguments};
@@ -51,12 +53,7 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
             rows,
         );
     }
-    for it in &page.unsafe_workers {
-        output::line(&format!(
-            "warning: {} ({}) was compiled with unsafe rules: {}",
-            it.worker, it.file, it.message
-        ));
-    }
+    print_unsafe_workers(&page.unsafe_workers);
     print_deadlocks(arguments, &page);
     print_dead_letters(arguments, &client);
     print_queues(arguments, &client);
@@ -78,6 +75,23 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
         eprintln!("{}", super::INDEXING);
     }
     Ok(())
+}
+
+/// Prints one warning for each file and reason.
+fn print_unsafe_workers(workers: &[api::UnsafeWorker]) {
+    let mut groups: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
+    for it in workers {
+        groups
+            .entry((&it.file, &it.message))
+            .or_default()
+            .push(&it.worker);
+    }
+    for ((file, message), names) in groups {
+        let names = names.join(", ");
+        output::line(&format!(
+            "warning: {file} ({names}) was compiled with unsafe rules: {message}"
+        ));
+    }
 }
 
 fn print_deadlocks(arguments: &ProblemsArguments, page: &ProblemPage) {
