@@ -33,7 +33,7 @@ fn as_stored(program: &Program, edition: Rules) -> Program {
         names_used: Vec::new(),
     };
     let operands = &mut content.workers[0].code.operands;
-    operands.truncate(operands.len() - 4);
+    operands.truncate(operands.len() - 5);
     if let Some(standard) = &mut content.code.standard {
         standard.rules = edition;
     }
@@ -154,6 +154,6 @@ fn a_run_does_not_combine_the_requests_of_two_programs() {
         let plan = Plan::new(&old, &new, "Order", accepted).unwrap();
         plan.waits(&old, &new).iter().all(|(_, to)| to.is_ok())
     };
-    assert!(moves((20, 70), false) && moves((30, 80), false));
+    assert!(moves((30, 80), false) && !moves((20, 70), false));
     assert!(!moves((20, 80), false) && moves((20, 80), true));
 }

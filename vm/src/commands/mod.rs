@@ -6,6 +6,7 @@ pub mod code;
 pub mod durations;
 pub mod instruction;
 pub mod options;
+mod outlook;
 mod reachability;
 pub mod rules;
 mod sagas;

@@ -4,30 +4,6 @@ use super::code::{ControlCode, Layout};
 use super::instruction::{Block, BlockIndex, BlockKind, Instruction};
 
 impl ControlCode {
-    /// Returns the positions of the waits for a message that can follow any of the given positions.
-    pub(crate) fn waits_after(&self, layout: &Layout, from: impl Iterator<Item = u32>) -> Vec<u32> {
-        let is_reached = self.reached_after(layout, from, |_| true);
-        self.waits().filter(|at| is_reached[*at as usize]).collect()
-    }
-
-    /// Returns whether the wait `later` shares a `whileLoop` with the wait `current`, and cannot begin its iterations.
-    pub(crate) fn is_within_iteration(&self, layout: &Layout, later: u32, current: u32) -> bool {
-        let around_current = self.blocks_around(layout, current);
-        let mut shared = self.blocks_around(layout, later).into_iter().rev();
-        let innermost = shared
-            .find(|it| self.block(*it).kind == BlockKind::Loop && around_current.contains(it));
-        innermost.is_some_and(|block| {
-            let entry = self.block(block).start.checked_sub(1);
-            let passes = |at: u32| {
-                !matches!(
-                    self.instructions[at as usize],
-                    Instruction::BlockEnterAwait { .. }
-                )
-            };
-            !self.reached_after(layout, entry.into_iter(), passes)[later as usize]
-        })
-    }
-
     /// Returns whether a run never ends by itself, and each wait is in a loop that keeps a state.
     pub(super) fn accumulates(&self, layout: &Layout) -> bool {
         let keeps_state = |wait: u32| {
@@ -36,26 +12,30 @@ impl ControlCode {
             kinds.any(|it| matches!(it, BlockKind::State { .. }))
                 && kinds.any(|it| *it == BlockKind::Loop)
         };
-        let can_complete = || {
-            let is_reached = self.reached_after(layout, std::iter::once(0), |_| true);
-            let mut all = self.instructions.iter().zip(is_reached);
-            all.any(|(it, is_reached)| is_reached && matches!(it, Instruction::TaskComplete { .. }))
-        };
-        self.waits().next().is_some() && self.waits().all(keeps_state) && !can_complete()
+        self.waits().next().is_some()
+            && self.waits().all(keeps_state)
+            && !self.can_complete(layout, 0)
     }
 
-    /// Returns for each instruction whether it can follow any of the given positions, by a way that `passes` allows.
-    fn reached_after(
+    /// Returns whether a run can complete after a position.
+    pub(super) fn can_complete(&self, layout: &Layout, from: u32) -> bool {
+        let is_reached = self.reached_after(layout, from, |at| self.successors(at));
+        let mut all = self.instructions.iter().zip(is_reached);
+        all.any(|(it, is_reached)| is_reached && matches!(it, Instruction::TaskComplete { .. }))
+    }
+
+    /// Returns for each instruction whether it can follow the position `from`.
+    pub(super) fn reached_after(
         &self,
         layout: &Layout,
-        from: impl Iterator<Item = u32>,
-        passes: impl Fn(u32) -> bool,
+        from: u32,
+        successors: impl Fn(u32) -> Vec<u32>,
     ) -> Vec<bool> {
         let mut is_reached = vec![false; self.instructions.len()];
         let mut is_open = vec![false; self.blocks.len()];
         let mut pending = Vec::new();
         let mut visit = |at: u32, pending: &mut Vec<u32>| {
-            pending.extend(self.successors(at));
+            pending.extend(successors(at));
             let mut around = layout.innermost.get(at as usize).copied().flatten();
             while let Some(block) = around.filter(|it| !is_open[it.0 as usize]) {
                 is_open[block.0 as usize] = true;
@@ -63,13 +43,11 @@ impl ControlCode {
                 around = self.block(block).parent;
             }
         };
-        from.for_each(|at| visit(at, &mut pending));
+        visit(from, &mut pending);
         while let Some(at) = pending.pop() {
             if let Some(seen @ false) = is_reached.get_mut(at as usize) {
                 *seen = true;
-                if passes(at) {
-                    visit(at, &mut pending);
-                }
+                visit(at, &mut pending);
             }
         }
         is_reached
@@ -82,19 +60,13 @@ impl ControlCode {
             .map(|(at, _)| at)
     }
 
-    /// Returns whether an instruction is inside a `whileLoop`.
-    pub(crate) fn is_in_loop(&self, layout: &Layout, at: u32) -> bool {
-        let around = self.blocks_around(layout, at);
-        (around.iter()).any(|it| self.block(*it).kind == BlockKind::Loop)
-    }
-
     /// The verifier has checked every block index.
-    fn block(&self, index: BlockIndex) -> &Block {
+    pub(super) fn block(&self, index: BlockIndex) -> &Block {
         &self.blocks[index.0 as usize]
     }
 
     /// Returns where a run can continue if an instruction succeeds or times out.
-    fn successors(&self, at: u32) -> Vec<u32> {
+    pub(super) fn successors(&self, at: u32) -> Vec<u32> {
         use Instruction as I;
         let start = |block: BlockIndex| self.block(block).start;
         let exit = |block: BlockIndex| self.block(block).exit;

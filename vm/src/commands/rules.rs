@@ -15,9 +15,11 @@ pub struct TreeRules {
     pub discarding_waits: Vec<u32>,
     /// The secrets that the script names as `{ secret: NAME }`.
     pub secret_names: Vec<String>,
+    /// Whether the script also has a `{ secret: … }` whose name it computes.
+    pub computes_secret_names: bool,
     /// The values of its variables that contain the placeholder of a secret.
     pub placeholders: Vec<String>,
-    /// Whether this is a reactive function beside workflows or actors, which reads and returns values as they do.
+    /// Whether this is a reactive function that reads and returns values as workflows and actors do.
     pub preserves_values: bool,
 }
 
@@ -30,6 +32,7 @@ impl TreeRules {
         let parts = [
             list(waits.map(|at| Data::Number(f64::from(*at))).collect()),
             texts(&self.secret_names),
+            Data::Boolean(self.computes_secret_names),
             texts(&self.placeholders),
             Data::Boolean(self.preserves_values),
         ];
@@ -44,6 +47,7 @@ impl TreeRules {
         let [
             Operand::Value(waits),
             Operand::Value(names),
+            Operand::Value(Data::Boolean(computes_secret_names)),
             Operand::Value(placeholders),
             Operand::Value(Data::Boolean(preserves_values)),
         ] = operands.get((result.0 as usize).checked_add(1)?..)?
@@ -67,6 +71,7 @@ impl TreeRules {
                 .map(position)
                 .collect::<Option<_>>()?,
             secret_names: texts(names)?,
+            computes_secret_names: *computes_secret_names,
             placeholders: texts(placeholders)?,
             preserves_values: *preserves_values,
         })

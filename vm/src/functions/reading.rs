@@ -91,7 +91,9 @@ pub(super) fn clock<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let period = arguments.first().cloned().unwrap_or(Value::Undefined);
-    let duration = period.as_text().filter(|_| keeps_values_intact(machine));
+    let duration = period
+        .as_text()
+        .filter(|_| machine.semantics.follows_tree_rules() || keeps_values_intact(machine));
     let duration = duration.and_then(|text| duration_ms(&text.to_string_lossy()));
     match duration.map(|ms| ms as f64).or(period.as_number()) {
         Some(ms) if reactive::is_period(ms) => clock_source(machine, Value::number(ms)),

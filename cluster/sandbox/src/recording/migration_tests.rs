@@ -106,6 +106,12 @@ fn check(recording: &Recording, script: &str) -> MigrationReport {
         .unwrap()
 }
 
+fn accepting_requests() -> MigrationOptions {
+    let mut options = MigrationOptions::default();
+    options.accepted.requests = true;
+    options
+}
+
 fn changed(from: &str, to: &str) -> String {
     assert!(ORDER.contains(from), "{from}");
     ORDER.replace(from, to)
@@ -130,8 +136,10 @@ fn a_removed_wait_is_reported_with_its_line_and_a_fix() {
     let paid = &paid[..paid
         .find(",\n  waitFor(m => m.type === 'RECEIVED'")
         .unwrap()];
-    let script = changed(paid, other);
-    let report = check(&recording, &script);
+    let new = program(&changed(paid, other));
+    let report = recording
+        .check_migration("Order", &new, &accepting_requests())
+        .unwrap();
     let [blocked] = report.blocked_waits.as_slice() else {
         panic!("{:?}", report.blocked_waits)
     };
@@ -142,9 +150,8 @@ fn a_removed_wait_is_reported_with_its_line_and_a_fix() {
 
     let options = |pair: &str| MigrationOptions {
         pairs: vec![pair.parse().unwrap()],
-        ..MigrationOptions::default()
+        ..accepting_requests()
     };
-    let new = program(&script);
     let paired = recording
         .check_migration("Order", &new, &options("7=7"))
         .unwrap();
@@ -160,7 +167,13 @@ fn a_removed_wait_is_reported_with_its_line_and_a_fix() {
 #[test]
 fn changed_messages_and_delays_are_differences_not_failures() {
     let recording = recorded(ORDER, &MESSAGES);
-    let report = check(&recording, &changed("toFixed(2)", "toFixed(1)"));
+    let script = changed("toFixed(2)", "toFixed(1)");
+    let report = check(&recording, &script);
+    let blocked: Vec<&str> = report.blocked_waits.iter().map(|it| &*it.at).collect();
+    assert_eq!(blocked, ["orders.js:9"], "only the wait after the request");
+    let report = recording
+        .check_migration("Order", &program(&script), &accepting_requests())
+        .unwrap();
     assert!(report.blocked_waits.is_empty() && report.failures.is_empty());
     let [other] = report.differences.as_slice() else {
         panic!("{:?}", report.differences)

@@ -18,15 +18,6 @@ const DIFFERENT: &[(&str, &str)] = &[
     ("31-", "locally created values are mutable"),
 ];
 
-/// The further cases that differ beside a workflow, where reactive functions word their errors in its terms.
-const DIFFERENT_BESIDE_WORKFLOWS: &[(&str, &str)] = &[
-    ("20-", "dependency cycle"),
-    ("20-", "dependency cycle that forms later"),
-    ("20-", "function from another module"),
-    ("20-", "invalid source"),
-    ("20-", "worker as a source"),
-];
-
 /// Removes the wording and the stack of each error that fails a run, and keeps its code.
 fn without_wording(output: &str) -> Vec<String> {
     let cut = |line: &str, start: &str, end: &str| {
@@ -61,7 +52,7 @@ fn compiled(case: &Case) -> Option<Program> {
 }
 
 /// Appends a text to each restricted script, and compares the outputs.
-fn assert_same_results(addition: &str, exceptions: &[(&str, &str)]) {
+fn assert_same_results(addition: &str) {
     let mut failures = Vec::new();
     let mut different = BTreeSet::new();
     let mut count = 0;
@@ -81,7 +72,7 @@ fn assert_same_results(addition: &str, exceptions: &[(&str, &str)]) {
                 continue;
             }
             let is_listed = |it: &&(&str, &str)| page.starts_with(it.0) && case.title == it.1;
-            match exceptions.iter().find(is_listed) {
+            match DIFFERENT.iter().find(is_listed) {
                 Some(listed) => drop(different.insert(*listed)),
                 None => failures.push(format!(
                     "{page}: {}\n--- as written\n{expected}--- with the addition\n{actual}",
@@ -92,12 +83,12 @@ fn assert_same_results(addition: &str, exceptions: &[(&str, &str)]) {
     }
     assert!(count > 300, "only {count} cases are restricted programs");
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-    assert_eq!(different, exceptions.iter().copied().collect());
+    assert_eq!(different, DIFFERENT.iter().copied().collect());
 }
 
 #[test]
 fn a_class_in_its_file_does_not_change_the_result_of_a_tree() {
-    assert_same_results(";class Unused {}\n", DIFFERENT);
+    assert_same_results(";class Unused {}\n");
 }
 
 /// The workflow is not exported, so each case still runs the same worker.
@@ -105,6 +96,5 @@ fn a_class_in_its_file_does_not_change_the_result_of_a_tree() {
 fn a_workflow_in_its_file_does_not_change_the_result_of_a_tree() {
     assert_same_results(
         ";import { workflow as unusedWorkflow } from 'troupe'; const Unused = unusedWorkflow(async () => 1);\n",
-        &[DIFFERENT, DIFFERENT_BESIDE_WORKFLOWS].concat(),
     );
 }

@@ -360,7 +360,7 @@ fn evaluate<'p>(
     for (spec, tree) in specs.into_iter().zip(&trees) {
         let rules = rules.clone().filter(|_| spec.tasks.is_none());
         let rules = rules.map(|rules| TreeRules {
-            preserves_values: spec.options.reactive && graph.api_use().has_workflows(),
+            preserves_values: spec.options.reactive && graph.api_use().has_reactive_workflows(),
             ..rules
         });
         match define(stage, spec, tree, &functions, rules) {

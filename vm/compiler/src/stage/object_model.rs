@@ -1,6 +1,6 @@
 //! Finds the scripts that the restricted object model could run, but with another result than JavaScript.
 //!
-//! That model has no array holes, no locales and no set operations. The search errs towards the standard model, which is only slower.
+//! That model has no array holes, locales, set operations or iterator helpers. The search errs towards the standard model, which is only slower.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{Argument, Expression, IdentifierReference, UnaryOperator};
@@ -33,8 +33,11 @@ pub(super) fn needs_standard(sources: &Sources) -> bool {
     for source in sources.iter() {
         with_file(source, |file| {
             let mut nodes = file.semantic.nodes().iter();
-            is_needed |=
-                nodes.any(|node| names_standard_method(node) || may_create_hole(file, node));
+            is_needed |= nodes.any(|node| {
+                names_standard_method(node)
+                    || uses_iterator_helper(node)
+                    || may_create_hole(file, node)
+            });
         });
     }
     is_needed
@@ -47,6 +50,21 @@ fn names_standard_method(node: &AstNode<'_>) -> bool {
         _ => return false,
     };
     STANDARD_METHODS.contains(&name)
+}
+
+/// Finds a member of an iterator, as in `list.values().map(…)`.
+fn uses_iterator_helper(node: &AstNode<'_>) -> bool {
+    let AstKind::StaticMemberExpression(member) = node.kind() else {
+        return false;
+    };
+    let Expression::CallExpression(call) = member.object.get_inner_expression() else {
+        return false;
+    };
+    let is_iterator = matches!(
+        (call.callee_name(), call.arguments.len()),
+        (Some("entries" | "keys" | "values"), 0) | (Some("matchAll"), 1)
+    );
+    is_iterator && member.property.name != "next"
 }
 
 fn may_create_hole(file: &File<'_, '_>, node: &AstNode<'_>) -> bool {

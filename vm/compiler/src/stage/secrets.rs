@@ -19,10 +19,10 @@ const SECRET: &str = "secret";
 
 /// Returns rules with the secrets of the variables, and those that the script's functions name.
 pub(super) fn of_program(graph: &Graph, sources: &Sources) -> TreeRules {
-    let mut names = BTreeSet::new();
+    let mut sites = Vec::new();
     for source in sources.iter() {
         if source.is_own() && source.text.contains(SECRET) {
-            with_file(source, |file| names.extend(names_in_source(file)));
+            with_file(source, |file| sites.extend(names_in_source(file)));
         }
     }
     // The hash of a program must not depend on variables that it does not contain.
@@ -30,7 +30,8 @@ pub(super) fn of_program(graph: &Graph, sources: &Sources) -> TreeRules {
         vm::placeholder::find(value).is_some() && sources.iter().any(|it| it.text.contains(*value))
     };
     TreeRules {
-        secret_names: names.into_iter().collect(),
+        computes_secret_names: sites.iter().any(Option::is_none),
+        secret_names: sites.into_iter().flatten().collect(),
         placeholders: graph.variables.values().filter(is_used).cloned().collect(),
         ..TreeRules::default()
     }
@@ -70,7 +71,8 @@ fn names_in_data(data: &Data, names: &mut BTreeSet<String>) {
     }
 }
 
-fn names_in_source(file: &File<'_, '_>) -> Vec<String> {
+/// Returns the values of all properties `secret`, with `None` for a computed one.
+fn names_in_source(file: &File<'_, '_>) -> Vec<Option<String>> {
     let mut names = Vec::new();
     for node in file.semantic.nodes().iter() {
         if let AstKind::ObjectProperty(property) = node.kind()
@@ -83,7 +85,8 @@ fn names_in_source(file: &File<'_, '_>) -> Vec<String> {
 }
 
 /// Returns the values of a literal, of a variable that one initialises, or of a choice between such expressions.
-fn possible_texts(file: &File<'_, '_>, expression: &Expression<'_>) -> Vec<String> {
+fn possible_texts(file: &File<'_, '_>, expression: &Expression<'_>) -> Vec<Option<String>> {
+    let text = |it: &Expression<'_>| Some(literal_text(it.get_inner_expression())?.to_string());
     match expression.get_inner_expression() {
         Expression::ConditionalExpression(choice) => [&choice.consequent, &choice.alternate]
             .into_iter()
@@ -96,18 +99,11 @@ fn possible_texts(file: &File<'_, '_>, expression: &Expression<'_>) -> Vec<Strin
                 .map(|it| file.semantic.symbol_declaration(it).kind());
             match declaration {
                 Some(AstKind::VariableDeclarator(variable)) => {
-                    let initial = variable.init.iter().map(Expression::get_inner_expression);
-                    initial
-                        .filter_map(literal_text)
-                        .map(|it| it.to_string())
-                        .collect()
+                    vec![variable.init.as_ref().and_then(text)]
                 }
-                _ => Vec::new(),
+                _ => vec![None],
             }
         }
-        other => literal_text(other)
-            .map(|it| it.to_string())
-            .into_iter()
-            .collect(),
+        other => vec![text(other)],
     }
 }

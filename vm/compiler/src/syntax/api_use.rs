@@ -63,6 +63,8 @@ pub(crate) struct ApiUse {
     imports_shared_names: bool,
     /// Whether any other name is imported, or the whole module.
     pub(crate) imports_workflow_names: bool,
+    /// Whether `queryOf` is imported, through which reactive functions get values that are not JSON.
+    reads_getters: bool,
 }
 
 impl ApiUse {
@@ -71,6 +73,7 @@ impl ApiUse {
         self.imports_tree_names |= other.imports_tree_names;
         self.imports_shared_names |= other.imports_shared_names;
         self.imports_workflow_names |= other.imports_workflow_names;
+        self.reads_getters |= other.reads_getters;
     }
 
     /// Returns whether a program gets the command tree API. One that imports nothing does.
@@ -84,7 +87,13 @@ impl ApiUse {
         self.imports_workflow_names || !self.has_trees()
     }
 
+    /// Returns whether reactive functions follow the rules of workflows, and not those of trees.
+    pub(crate) fn has_reactive_workflows(self) -> bool {
+        self.reads_getters || !self.has_trees()
+    }
+
     fn import(&mut self, name: &str) {
+        self.reads_getters |= name == "queryOf";
         self.defines_trees |= DEFINING_NAMES.contains(&name);
         if TREE_ONLY.contains(&name) {
             self.imports_tree_names = true;

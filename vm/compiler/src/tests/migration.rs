@@ -162,6 +162,13 @@ impl TestRun {
     }
 }
 
+pub(super) fn changed_requests() -> AcceptedRisks {
+    AcceptedRisks {
+        requests: true,
+        ..AcceptedRisks::default()
+    }
+}
+
 pub(super) fn rejection(run: TestRun, script: &str) -> Blocker {
     match run.migrated(script) {
         Ok(run) => panic!("unexpectedly migrated to {:?}", run.worker),
@@ -227,8 +234,12 @@ fn a_wait_added_before_the_current_position_is_skipped() {
         r#"waitFor(m => m.type === "CHECKED", () => send(worker("Log"), "checked")),
            send(worker("Stock"), "reserve"),"#,
     );
+    assert_eq!(
+        rejection(ordered(), &script).accept_value(),
+        Some("requests")
+    );
     let mut run = ordered()
-        .migrated(&script)
+        .migrated_accepting(&script, changed_requests())
         .unwrap()
         .send_messages(&[r#"{"type":"PAID"}"#]);
     assert_eq!(run.sent(), [r#"Stock "ship""#]);
@@ -292,6 +303,7 @@ fn repeating_a_send_requires_acceptance() {
     assert_eq!(why.accept_value(), Some("order"));
     let accepted = AcceptedRisks {
         order: true,
+        requests: true,
         ..AcceptedRisks::default()
     };
     assert!(ordered().migrated_accepting(script, accepted).is_ok());
@@ -530,7 +542,8 @@ fn undos_migrate_with_their_saga() {
     };
     let start = || TestRun::start(&trip("cancel", "complete()"));
     let other = trip("cancel the train", "complete()").replace("\"book\"", "\"book a train\"");
-    assert_eq!(rejection(start(), &other), Blocker::Undo);
+    let migrated = start().migrated_accepting(&other, changed_requests());
+    assert_eq!(migrated.err(), Some(Blocker::Undo));
     let mut run = start().migrated(&trip("cancel it", "fail('no')")).unwrap();
     run.sent();
     let body = Data::from_json(r#"{"go":1}"#, &Limits::default()).unwrap();

@@ -3,17 +3,10 @@
 use vm::Semantics;
 use vm::migration::{AcceptedRisks, Blocker, Plan};
 
-use super::migration::{TestRun, program, rejection};
+use super::migration::{TestRun, changed_requests, program, rejection};
 use super::migration_steps::fired;
 
 const PACKED: &str = r#"waitFor(m => m === "packed")"#;
-
-fn changed_requests() -> AcceptedRisks {
-    AcceptedRisks {
-        requests: true,
-        ..AcceptedRisks::default()
-    }
-}
 
 /// Builds a sequence with one command per line, starting on line 2.
 fn lines(commands: &[&str]) -> String {
@@ -93,6 +86,30 @@ fn edits_on_both_sides_of_a_wait_migrate_if_changed_requests_are_accepted() {
 }
 
 #[test]
+fn an_amount_does_not_move_from_the_past_to_a_later_request() {
+    let order = |(before, rest): (&str, u32)| {
+        let charge = format!("send(Bank, readState(total, it => it + {rest}))");
+        format!(
+            "withState(() => 0, total => {})",
+            lines(&[before, PACKED, &charge])
+        )
+    };
+    let deposit_above =
+        |limit: u32| format!("whenState(readState(total, it => it < {limit}), send(Shop, 50))");
+    for (old, new) in [
+        (("noop()", 150), ("send(Shop, 50)", 100)),
+        ((&deposit_above(100), 100), (&deposit_above(0), 150)),
+        (
+            ("modifyState(total, it => it + 10)", 150),
+            ("modifyState(total, it => it)", 160),
+        ),
+    ] {
+        let why = rejection(TestRun::start(&order(old)), &order(new));
+        assert_eq!(why.accept_value(), Some("requests"), "{new:?}: {why}");
+    }
+}
+
+#[test]
 fn a_named_step_is_recognised_whatever_it_sends() {
     let unnamed = lines(&[r#"send(Bank, "charge")"#, PACKED]);
     let old = lines(&[r#"send(Bank, "charge", { as: "pay" })"#, PACKED]);
@@ -144,7 +161,7 @@ fn a_request_that_a_retry_repeats_must_keep_its_key() {
         assert_eq!(why.accept_value(), Some("keys"), "{new}: {why}");
         let keys = AcceptedRisks {
             keys: true,
-            ..AcceptedRisks::default()
+            ..changed_requests()
         };
         assert!(
             TestRun::start(old).migrated_accepting(&new, keys).is_ok(),
@@ -154,7 +171,7 @@ fn a_request_that_a_retry_repeats_must_keep_its_key() {
 }
 
 #[test]
-fn edits_that_keep_the_key_migrate() {
+fn edits_that_keep_the_key_need_no_override_for_keys() {
     let http = |headers: &str| {
         format!(r#"send(Http, {{ url: "https://bank.example", headers: {headers} }})"#)
     };
@@ -172,7 +189,8 @@ fn edits_that_keep_the_key_migrate() {
         ),
         (retried(&[&compensated("1")]), retried(&[&compensated("2")])),
     ] {
-        assert!(TestRun::start(&old).migrated(&new).is_ok(), "{new}");
+        let migrated = TestRun::start(&old).migrated_accepting(&new, changed_requests());
+        assert!(migrated.is_ok(), "{new}");
     }
 }
 
@@ -222,7 +240,8 @@ fn a_new_undo_for_a_performed_step_is_rejected() {
         charge,
         PACKED,
     ]);
-    assert!(TestRun::start(&old).migrated(&both_new).is_ok());
+    let why = rejection(TestRun::start(&old), &both_new);
+    assert_eq!(why.accept_value(), Some("requests"));
 }
 
 #[test]

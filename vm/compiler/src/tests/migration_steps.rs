@@ -3,7 +3,7 @@
 use vm::migration::{AcceptedRisks, Blocker};
 use vm::turn::Input;
 
-use super::migration::{TestRun, rejection};
+use super::migration::{TestRun, changed_requests, rejection};
 
 const CHARGE: &str = r#"send(Bank, { charge: 5 }), waitFor(m => m === "packed"), fail("no van")"#;
 const TRIES: &str = "{ retry: { attempts: 3, backoff: 1000 } }";
@@ -29,14 +29,15 @@ fn a_step_retried_after_migration_keeps_its_key() {
     ] {
         let run = TestRun::start(old)
             .send_messages(before)
-            .migrated(new)
+            .migrated_accepting(new, changed_requests())
             .unwrap();
         let tried = fired(run.send_messages(after));
         assert_eq!(tried.keys.len(), 2, "{old}");
         assert_eq!(tried.keys[0], tried.keys[1], "{old}");
         // Migrate once more, to a program with different instruction positions.
         if old.contains("attempt") {
-            let again = fired(tried.migrated(old).unwrap().send_messages(packed));
+            let back = tried.migrated_accepting(old, changed_requests()).unwrap();
+            let again = fired(back.send_messages(packed));
             assert_eq!(again.keys[2], again.keys[0]);
         }
     }

@@ -85,7 +85,7 @@ fn returning_to_the_same_wait_needs_no_redelivery() {
 #[test]
 fn a_predicate_that_reads_state_needs_redelivery() {
     let mut desk = Desk::new(
-        "delay(100), whileLoop(() => waitFor(readState(limit, n => m => m === n), m => modifyState(limit, n => n + 1)))",
+        "delay(100), whileLoop(() => waitFor(readState(limit, n => m => m === n), m => modifyState(limit, n => n + 1), { others: 'keep' }))",
     );
     assert_eq!(desk.send(3.0).outcome, Outcome::Deferred);
     assert!(desk.send(2.0).retries_deferred);

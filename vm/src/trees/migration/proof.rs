@@ -6,7 +6,7 @@
 //! - No step changes its zone, so that none runs twice and none is skipped ([`moves`]).
 //! - A request that an `attempt` repeats keeps its idempotency key ([`retries`]).
 //! - No completed step gains an undo, because the run has not recorded that undo ([`undos`]).
-//! - The sent requests or the remaining ones are unchanged ([`requests`]).
+//! - The requests and states of the run's past are unchanged ([`requests`]).
 //!
 //! Anything that cannot be proven counts as unsafe. The planner's pairs are not evidence that two steps are the same.
 
@@ -39,7 +39,7 @@ pub(super) fn check(
         retries::check(comparison, &matching)?
     };
     if !(accepted.requests || accepted.history) {
-        requests::check(comparison, accepted.order)?;
+        requests::check(comparison)?;
     }
     if retries::loses_keys(comparison, &matching) {
         rules.push(Rule::LosesKeys);

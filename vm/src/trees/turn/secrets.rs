@@ -37,7 +37,7 @@ impl Run<'_> {
             _ => return Ok(message),
         };
         let limits = self.functions.limits();
-        let is_foreign = |name: &str| inputs().iter().any(|it| selects(it, name, limits));
+        let is_foreign = |name: &str| inputs().iter().any(|it| selects(it, name, rules, limits));
         restricted(message, rules, is_foreign)
             .map_err(|problem| self.at_command(ScriptError::new(codes::NOT_A_MESSAGE, problem)))
     }
@@ -58,9 +58,10 @@ impl Run<'_> {
     }
 }
 
-/// Returns whether a value contains `{ secret: name }`, also as JSON text that a function could parse.
-fn selects(data: &Data, name: &str, limits: &Limits) -> bool {
-    let within = |part: &Data| selects(part, name, limits);
+/// Returns whether a value contains `{ secret: name }`, also as JSON text that a function could parse. The name
+/// alone is enough if the script computes names.
+fn selects(data: &Data, name: &str, rules: &TreeRules, limits: &Limits) -> bool {
+    let within = |part: &Data| selects(part, name, rules, limits);
     match data {
         Data::Object(object) => {
             text_of(data, "secret") == name || object.properties().iter().any(|(_, it)| within(it))
@@ -69,6 +70,7 @@ fn selects(data: &Data, name: &str, limits: &Limits) -> bool {
         Data::Map(map) => (map.entries().iter()).any(|(key, it)| within(key) || within(it)),
         Data::Set(set) => set.values().iter().any(within),
         Data::Error(error) => error.properties().iter().any(|(_, it)| within(it)),
+        Data::Text(text) if rules.computes_secret_names && *text == *name => true,
         Data::Text(text) => {
             Data::from_json(&text.to_string_lossy(), limits).is_ok_and(|parsed| within(&parsed))
         }

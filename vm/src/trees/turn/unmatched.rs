@@ -1,12 +1,15 @@
 //! Decides what becomes of a message that no current wait accepts.
 //!
-//! It stays in the mailbox if a later wait accepts it, and otherwise becomes a dead letter. A message thus vanishes only
-//! if the script asks for that, and a daemon does not collect messages that it will never handle.
+//! It stays in the mailbox if it is certainly meant for a later wait, and otherwise becomes a dead letter. A message thus
+//! vanishes only if the script asks for that, and a daemon does not collect messages that it will never handle.
+
+use std::collections::BTreeSet;
 
 use js::data::Data;
 
 use super::Run;
-use crate::commands::instruction::{Instruction, Operand};
+use crate::commands::instruction::Instruction;
+use crate::commands::options::Reuse;
 use crate::commands::rules::TreeRules;
 use crate::protocol::Note;
 
@@ -20,36 +23,8 @@ impl Run<'_> {
         is_busy: bool,
         message: &Data,
     ) -> Option<Note> {
-        let (code, layout) = (&self.definition.code, &self.definition.layout);
         let is_discarded = waits.iter().all(|at| rules.discarding_waits.contains(at));
-        let later = if is_busy {
-            // The run may end before it waits again, and then leaves its mailbox to the next one.
-            code.waits().collect()
-        } else if is_discarded {
-            Vec::new()
-        } else {
-            let branches = self.next.branches.iter();
-            let mut later = code.waits_after(layout, branches.map(|it| it.instruction));
-            // A message for the middle of an iteration may be early, or a duplicate from the last one. If it were kept, a
-            // second approval would approve the next request.
-            later.retain(|at| {
-                !waits
-                    .iter()
-                    .any(|now| code.is_within_iteration(layout, *at, *now))
-            });
-            later
-        };
-        // A loop could keep every message for ever for a wait whose predicate is not known yet.
-        let trusts_refs = is_busy || !waits.iter().any(|at| code.is_in_loop(layout, *at));
-
-        // Only the waits that have been offered the message may print.
-        let lines = self.functions.host().take_lines();
-        let is_wanted = (later.into_iter())
-            .any(|at| self.would_accept(rules, at, message).unwrap_or(trusts_refs));
-        self.functions.host().take_lines();
-        self.notes.extend(lines.into_iter().map(Note::Console));
-
-        if is_wanted {
+        if (is_busy || !is_discarded) && self.is_early(is_busy, message) {
             None
         } else if is_discarded {
             Some(Note::Dropped)
@@ -58,23 +33,38 @@ impl Run<'_> {
         }
     }
 
-    /// Returns whether a wait accepts a message, or `None` if its predicate is a ref, which has no value yet.
-    fn would_accept(&mut self, rules: &TreeRules, at: u32, message: &Data) -> Option<bool> {
-        let code = &self.definition.code;
-        let Instruction::BlockEnterAwait {
-            predicate,
-            otherwise,
-            ..
-        } = code.instructions.get(at as usize)?
+    fn is_early(&mut self, is_busy: bool, message: &Data) -> bool {
+        let definition = self.definition;
+        let positions = self.next.branches.iter().map(|it| it.instruction).collect();
+        let is_reused = definition.options.reuse == Reuse::Restart;
+        // A run leaves its mailbox to the next one, and a busy run may end before it waits again.
+        let has_heir = is_reused && (is_busy || definition.options.daemon);
+        let outlook =
+            (definition.code).outlook(&definition.layout, &positions, is_reused, has_heir);
+
+        // Only the waits that have been offered the message may print.
+        let lines = self.functions.host().take_lines();
+        let mut accepts = |waits: &BTreeSet<u32>, if_unknown: bool| {
+            waits
+                .iter()
+                .any(|at| self.would_accept(*at, message).unwrap_or(if_unknown))
+        };
+        // A message that also fits an earlier wait may be a duplicate of the one that was consumed there.
+        let is_early = accepts(&outlook.next_round, false)
+            || accepts(&outlook.ahead, true) && !accepts(&outlook.behind, false);
+        self.functions.host().take_lines();
+        self.notes.extend(lines.into_iter().map(Note::Console));
+        is_early
+    }
+
+    /// Returns whether a wait accepts a message, or `None` if its predicate needs a value that the run does not have.
+    fn would_accept(&mut self, at: u32, message: &Data) -> Option<bool> {
+        let Instruction::BlockEnterAwait { predicate, .. } =
+            self.definition.code.instructions.get(at as usize)?
         else {
             return None;
         };
-        if otherwise.is_some() && rules.discarding_waits.contains(&at) {
-            return Some(true);
-        }
-        let Operand::Value(_) = code.operands.get(predicate.0 as usize)? else {
-            return None;
-        };
+        self.evaluate(*predicate).ok()?;
         // A message on which the predicate throws would fail the run later.
         Some(self.matches(*predicate, message).unwrap_or(false))
     }

@@ -38,7 +38,7 @@ pub(crate) fn refusal_by_tree(
         && [START, RESULT].into_iter().any(is_for_workflow);
     is_refused.then(|| {
         let reason = format!(
-            "{} is a command tree, and `start` and `resultOf` need a workflow; use `spawn`, `call` or `send`",
+            "{} is a command tree, and `start` and `resultOf` need a workflow; use `spawn`, or `call` with its name",
             message.to.name()
         );
         ServiceError {

@@ -22,7 +22,7 @@ fn a_mapping_replaces_a_removed_wait() {
     assert_eq!(rejection(ordered(), script), Blocker::NoMatch);
     let accepted = AcceptedRisks {
         order: true,
-        ..AcceptedRisks::default()
+        ..changed_requests()
     };
     let mut migrated = ordered()
         .migrated_with_mappings(script, accepted, &[&pair])

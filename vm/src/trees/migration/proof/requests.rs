@@ -1,73 +1,111 @@
-//! Checks that a run does not combine the sent requests of one program with the remaining requests of the other.
+//! Checks that the new program would have made the requests of a run's past, and computed the same states.
 //!
-//! If an edit changes only the past or only the future of a run, its requests are those of one whole program. If it
-//! changes both, as from 30 + 70 to 20 + 80, they are those of neither.
-
-use std::cmp::Ordering;
+//! Otherwise the run would combine two programs: after an edit from 30 + 70 to 20 + 80, it would pay 110. The later
+//! amount can come from any command or worker, and from a later deploy, so only the past is examined.
 
 use super::view::{Comparison, View};
+use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::protocol::migration::Blocker;
 use crate::trees::migration::commands::{Command, Kind};
 
-/// With `accepts_order`, a request may have moved from the past to the future.
-pub(super) fn check(comparison: &Comparison<'_>, accepts_order: bool) -> Result<(), Blocker> {
+pub(super) fn check(comparison: &Comparison<'_>) -> Result<(), Blocker> {
     let Comparison { old, new, .. } = comparison;
-    let [past, later] = [Ordering::is_le as fn(Ordering) -> bool, Ordering::is_gt]
-        .map(|is_on_side| [old, new].map(|view| effects(view, is_on_side)));
-    let is_edited =
-        |request: &&Command| !accepts_order || past[1].iter().any(|it| it.target == request.target);
-    let Some(changed) = changed_requests(&past[0], &past[1])
-        .into_iter()
-        .find(is_edited)
-    else {
-        return Ok(());
-    };
-    if changed_requests(&later[0], &later[1]).is_empty()
-        && changed_requests(&later[1], &later[0]).is_empty()
-    {
+    let [old_all, new_all] = [old, new].map(|view| deciding(view, |_| true));
+    // Steps that have only moved are a matter of order.
+    let is_kept = old_all == new_all
+        || deciding(old, |at| is_past(old, at)) == deciding(new, |at| is_past(new, at));
+    let has_requests = old.commands.iter().chain(new.commands).any(is_request);
+    if !has_requests || is_kept && keeps_states(comparison) {
         return Ok(());
     }
     Err(Blocker::Differs {
-        summary: format!(
-            "{} was sent with other contents, and a later request has changed too",
-            changed.described()
-        ),
+        summary: "a request, condition or state of this run's past has changed".to_owned(),
         accept: "requests".to_owned(),
     })
 }
 
-/// Returns the requests and the changes of state on one side of the run's position.
-fn effects<'a>(view: &View<'a>, is_on_side: fn(Ordering) -> bool) -> Vec<&'a Command> {
-    let commands = view.commands.iter().enumerate();
-    let on_side = commands.filter(|(index, _)| is_on_side(index.cmp(&view.position)));
-    let all = on_side.map(|(_, command)| command);
-    all.filter(|it| is_request(it) || is_change(it)).collect()
+/// Returns whether the iterations of a worker's `whileLoop` are independent, like the methods of an actor.
+fn is_daemon(view: &View<'_>) -> bool {
+    view.worker.options.daemon || view.worker.accumulates()
 }
 
-/// Returns the requests of `one` that `other` lacks, or that may read another state there.
-fn changed_requests<'a>(one: &[&'a Command], other: &[&Command]) -> Vec<&'a Command> {
-    let changes = |commands: &[&Command]| -> Vec<String> {
-        let changes = commands.iter().filter(|it| is_change(it));
-        changes.map(|it| it.arguments.clone()).collect()
+/// Returns whether a command may have run: earlier in the source, in an earlier iteration, or in another branch.
+fn is_past(view: &View<'_>, index: usize) -> bool {
+    let repeats = |kind: &BlockKind| match kind {
+        BlockKind::Loop => !is_daemon(view),
+        other => other.has_branches() || matches!(other, BlockKind::Each { .. }),
     };
-    let requests = one.iter().enumerate().filter(|(_, it)| is_request(it));
-    let changed = requests.filter(|(was, request)| {
-        !other.iter().enumerate().any(|(is, same)| {
-            is_request(same)
-                && (&same.target, &same.body) == (&request.target, &request.body)
-                && (request.is_constant || changes(&one[..*was]) == changes(&other[..is]))
+    let mut open = view.open.iter().filter(|(_, old)| old.is_some());
+    let is_reached = index <= view.position
+        || open.any(|(block, _)| repeats(&view.block(*block).kind) && view.contains(*block, index));
+    is_reached && !is_pending_undo(view, index)
+}
+
+/// Returns whether a command belongs to an undo of an open saga that has not begun to compensate.
+fn is_pending_undo(view: &View<'_>, index: usize) -> bool {
+    let saga_of = |block: BlockIndex| match view.block(block).kind {
+        BlockKind::Undo { saga } => Some(saga),
+        _ => None,
+    };
+    let mut sagas = view.around(index).into_iter().filter_map(saga_of);
+    sagas.any(|saga| view.is_open(saga))
+        && view.open.iter().all(|(block, _)| saga_of(*block).is_none())
+}
+
+/// Returns the targets and arguments of the selected commands that decide about requests, and of their children's requests.
+fn deciding<'a>(
+    view: &View<'a>,
+    is_selected: impl Fn(usize) -> bool,
+) -> Vec<(Option<&'a str>, &'a str)> {
+    let decides = |it: &Command| {
+        is_request(it)
+            || matches!(
+                it.kind,
+                Kind::Update | Kind::Condition | Kind::Each | Kind::Items
+            )
+    };
+    let selected = view
+        .commands
+        .iter()
+        .enumerate()
+        .filter(|(at, it)| decides(it) && is_selected(*at));
+    let own: Vec<&Command> = selected.map(|(_, it)| it).collect();
+    let is_child = |name: &str| {
+        own.iter().any(|it| {
+            matches!(it.kind, Kind::Spawn | Kind::Run) && it.target.as_deref() == Some(name)
         })
-    });
-    changed.map(|(_, request)| *request).collect()
+    };
+    let of_children = view
+        .others
+        .iter()
+        .filter(|(name, _)| is_child(name))
+        .map(|(_, it)| it);
+    let all = own.iter().copied().chain(of_children);
+    let mut all: Vec<_> = all
+        .map(|it| (it.target.as_deref(), it.body.as_str()))
+        .collect();
+    all.sort_unstable();
+    all
+}
+
+/// Returns whether each state that the run has initialised would have had the same value. The state of a daemon, or one
+/// that is converted, is meant to outlive its initial value.
+fn keeps_states(comparison: &Comparison<'_>) -> bool {
+    let Comparison {
+        old, new, pairs, ..
+    } = comparison;
+    let mut past = old.commands[..=old.position].iter().zip(*pairs);
+    comparison.converts_state
+        || is_daemon(old)
+        || past.all(|(was, pair)| {
+            was.kind != Kind::State
+                || pair.is_none_or(|is| new.commands[is].arguments == was.arguments)
+        })
 }
 
 fn is_request(command: &Command) -> bool {
     matches!(
         command.kind,
         Kind::Send | Kind::Call | Kind::Spawn | Kind::Run
-    ) && command.receiver() != Some("outbox")
-}
-
-fn is_change(command: &Command) -> bool {
-    matches!(command.kind, Kind::State | Kind::Update)
+    ) && !matches!(command.receiver(), Some("outbox" | "gate"))
 }
