@@ -32,10 +32,10 @@ const workflowWorker = run => `
     }
   });`;
 
-// The compiler silently falls back to a standard program. Only a restricted one fills the holes of arrays (L10.2).
+// The compiler silently falls back to a standard program. Only in a restricted one do functions lack `bind`.
 const TREE_WORKER = `
   import { runRestricted } from "./probe.mjs";
-  const run = program => (0 in [, 1] ? runRestricted(program) : ["compiled as a standard program"]);
+  const run = program => (program.bind === undefined ? runRestricted(program) : ["compiled as a standard program"]);
   export const Batch = act((self, { outbox, config }) =>
     sequence(programs.map(program => send(outbox, readState(config, () => run(program))))));`;
 
