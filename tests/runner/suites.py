@@ -31,12 +31,20 @@ def retries_check(name: str, troupe: Path, *options: str) -> Check:
     return Check(name, ["node", "tests/retries/run.mjs", troupe, *options], proof=r"[1-9]\d* right")
 
 
+def habits_check(troupe: Path) -> Check:
+    """Exit code 1 means that the test has run, and has found a wrong program."""
+    script = 'node tests/retries/habits/run.mjs "$1" --runs=100 --sdk-runs=10; [ $? = 1 ]'
+    name = "known_fault_programs_under_faults_differ_from_node"
+    return Check(name, ["sh", "-c", script, "sh", troupe], proof=r"sdk programs from seed 1: [1-9]\d* right")
+
+
 def model_checks(troupe: Path) -> list[Check]:
     return [
         script_tests("model", troupe, "tests/model"),
         script_tests("examples", troupe, "examples"),
         retries_check("retries", troupe),
         Check("oracle of retries", ["node", "--test", "tests/retries/invariants.test.mjs"]),
+        Check("oracle of habits", ["node", "--test", "tests/retries/habits/verdicts.test.mjs"]),
     ]
 
 
@@ -47,6 +55,7 @@ def platform_checks(troupe: Path) -> list[Check]:
         Check("platform APIs", ["node", "tests/platform/run.mjs", troupe]),
         Check("generated programs", ["node", "tests/generated/run.mjs", troupe, "--seed=1", "--programs=800"]),
         retries_check("retries with SDKs", troupe, "--runs=0", "--sdk-runs=16"),
+        habits_check(troupe),
         Check("TypeScript projects", ["node", "tests/platform/projects.mjs", troupe]),
         script_tests("fetch with mocks", troupe, "tests/platform/web/http"),
         Check("fetch on the wire", ["node", "tests/platform/web/wire/run.mjs", troupe]),
