@@ -221,17 +221,22 @@ test('running orders take this script', () => expect(Order).toSurvive(story{word
         write("orders.js", &text);
     };
     change("{ ship:", "{ pack: true, ship:");
-    survives("").expect_code(0).prints(&[
-        "1 passed",
-        "note: Order/17 at step 3, orders.js:4 produces a different message to Stock",
-    ]);
+    survives("").expect_code(1).prints(&["--accept requests"]);
+    survives(", { accept: 'requests' }")
+        .expect_code(0)
+        .prints(&[
+            "1 passed",
+            "note: Order/17 at step 3, orders.js:4 produces a different message to Stock",
+        ]);
     change("sum: m.sum", "sum: `${m.sum}`");
-    survives("").expect_code(1).prints(&[
-        "after step 1",
-        "E0301",
-        "orders.js:4:",
-        "running.test.js:3:",
-    ]);
+    survives(", { accept: 'requests' }")
+        .expect_code(1)
+        .prints(&[
+            "after step 1",
+            "E0301",
+            "orders.js:4:",
+            "running.test.js:3:",
+        ]);
     change(
         "'RECEIVED', () => complete(order)",
         "'DELIVERED', () => complete(1)",
@@ -243,10 +248,10 @@ test('running orders take this script', () => expect(Order).toSurvive(story{word
     ]);
     survives(", { place: '5=5' }").expect_code(0);
     change("{ sum: 0 }", "{ sum: 0, limit: 5 }");
-    survives("")
+    survives(", { accept: 'requests' }")
         .expect_code(1)
         .prints(&["the state `order`", "--accept shape"]);
-    survives(", { accept: 'shape' }").expect_code(0);
+    survives(", { accept: ['requests', 'shape'] }").expect_code(0);
     survives(", { accept: 'all' }")
         .expect_code(1)
         .prints(&["invalid `accept` value `all`"]);
