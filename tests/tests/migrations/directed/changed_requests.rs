@@ -63,6 +63,11 @@ fn work_that_moves_to_a_later_request_needs_a_decision() {
             "status=200 |",
         ],
         [
+            "await post('deposit', '30', { 'x-currency': 'EUR' }); await sleep(5); await bank.settle(70, 'EUR')",
+            "await post('deposit', '30', { 'x-currency': 'SEK' }); await sleep(5); await bank.settle(70, 'SEK')",
+            "status=200 |",
+        ],
+        [
             "await post('deposit', '', { part: 'EUR 3.00' }); await sleep(5); await bank.settle(97)",
             "await post('deposit', '', { part: 'EUR 30.0' }); await sleep(5); await bank.settle(70)",
             "status=200 |",

@@ -308,10 +308,10 @@ impl Action {
         self.is_http() && crate::protocol::HTTP_FIELDS.iter().all(is_same_field)
     }
 
-    /// Returns whether the headers of two HTTP requests have the same numbers. Any number may be an amount, unless it is
-    /// part of a version or a credential.
-    pub(super) fn has_same_amounts_in_headers(&self, other: &Action) -> bool {
-        let amounts = |action: &Action| -> Vec<(String, String)> {
+    /// Returns whether two HTTP requests have the same headers, apart from versions and credentials. Any other may hold
+    /// an amount, a currency or an account.
+    pub(super) fn has_same_terms_in_headers(&self, other: &Action) -> bool {
+        let terms = |action: &Action| -> Vec<(String, String)> {
             let headers = action.headers(false).into_iter();
             let texts = headers.map(|(name, value)| (name, value.to_json()));
             texts
@@ -319,10 +319,9 @@ impl Action {
                     !matches!(name.rsplit('-').next(), Some("version" | "authorization"))
                 })
                 .filter(|(_, text)| crate::placeholder::find(text).is_none())
-                .filter(|(_, text)| text.contains(|letter: char| letter.is_ascii_digit()))
                 .collect()
         };
-        amounts(self) == amounts(other)
+        terms(self) == terms(other)
     }
 
     /// Returns whether two equal actions differ in the tag of a placeholder that is part of the hash by which a retry

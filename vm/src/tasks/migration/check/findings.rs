@@ -85,7 +85,7 @@ impl Finding {
             moves_no_work: was_rejected
                 || old.form == Form::Reply
                 || (old.is_harmless() && new.is_harmless())
-                || (old.equals_except_headers(new) && old.has_same_amounts_in_headers(new)),
+                || (old.equals_except_headers(new) && old.has_same_terms_in_headers(new)),
             digest: Some(new.digest()),
             ..Finding::of(
                 DifferenceKind::Changed,
