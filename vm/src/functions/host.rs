@@ -41,6 +41,8 @@ pub(crate) struct RunHost<'a> {
     slots: RefCell<SmallVec<[(Handle, Data); 4]>>,
     lines: RefCell<Vec<String>>,
     line_bytes: Cell<u64>,
+    /// The texts that the turn's functions have parsed as JSON.
+    parsed: RefCell<Vec<Text>>,
     limits: &'a Limits,
     semantics: Semantics,
     /// The reads of the reactive function that is running, if any.
@@ -66,6 +68,7 @@ impl<'a> RunHost<'a> {
             slots: RefCell::new(SmallVec::new()),
             lines: RefCell::new(Vec::new()),
             line_bytes: Cell::new(0),
+            parsed: RefCell::new(Vec::new()),
             limits: context.limits,
             semantics: context.semantics,
             reading: RefCell::new(None),
@@ -96,12 +99,21 @@ impl<'a> RunHost<'a> {
         self.slots.borrow_mut().truncate(count);
     }
 
+    pub(crate) fn parsed_texts(&self) -> Vec<Data> {
+        let parsed = self.parsed.borrow();
+        parsed.iter().cloned().map(Data::Text).collect()
+    }
+
     pub(crate) fn take_lines(&self) -> Vec<String> {
         std::mem::take(&mut self.lines.borrow_mut())
     }
 }
 
 impl<'p> Host<'p> for RunHost<'_> {
+    fn parse_json(&self, text: &Text) {
+        self.parsed.borrow_mut().push(text.clone());
+    }
+
     fn ambient(&self, machine: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
         if let Some(index) = RUN_STAGE_NAMES.iter().position(|known| *name == **known) {
             let index = index as u32;

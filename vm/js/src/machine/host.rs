@@ -90,6 +90,9 @@ pub trait Host<'p> {
     /// Observes a context of `AsyncLocalStorage` or OpenTelemetry before code runs in it.
     fn enter_context(&self, _: &Machine<'p>, _context: &Value<'p>) {}
 
+    /// Observes the text of a call of `JSON.parse`.
+    fn parse_json(&self, _: &Text) {}
+
     /// Observes the interpreter before a statement. Only a program that was prepared for tracing calls it.
     fn statement(&self, _: &Machine<'p>) {}
 

@@ -37,7 +37,13 @@ impl Run<'_> {
             _ => return Ok(message),
         };
         let limits = self.functions.limits();
-        let is_foreign = |name: &str| inputs().iter().any(|it| selects(it, name, rules, limits));
+        let is_foreign = |name: &str| {
+            // A function may have decoded its input first, for example from Base64.
+            let mut all = inputs()
+                .into_iter()
+                .chain(self.functions.host().parsed_texts());
+            all.any(|it| selects(&it, name, rules, limits))
+        };
         restricted(message, rules, is_foreign)
             .map_err(|problem| self.at_command(ScriptError::new(codes::NOT_A_MESSAGE, problem)))
     }

@@ -18,6 +18,7 @@ pub(super) fn parse<'p>(
     let text = machine.to_text(argument(arguments, 0))?;
     machine.spend(text.len() as u64 / 4)?;
     machine.charge(text.len() * 3)?;
+    machine.host.parse_json(&text);
     let text = match text.as_ascii() {
         Some(ascii) => Cow::Borrowed(ascii),
         None => Cow::Owned(text.to_string_lossy()),

@@ -21,6 +21,7 @@ pub(super) fn parse<'p>(
     let text = machine.to_text(argument(arguments, 0))?;
     machine.spend(text.len() as u64 / 4)?;
     machine.charge(text.len() * 3)?;
+    machine.host.parse_json(&text);
     let reviver = argument(arguments, 1);
     let has_sources = reviver.is_function() && machine.semantics.passes_json_source();
     if has_sources {
