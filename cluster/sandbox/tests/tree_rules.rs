@@ -157,3 +157,21 @@ fn a_run_does_not_combine_the_requests_of_two_programs() {
     assert!(moves((30, 80), false) && !moves((20, 70), false));
     assert!(!moves((20, 80), false) && moves((20, 80), true));
 }
+
+#[test]
+fn a_getter_in_its_file_cannot_change_the_rules_of_a_reactive_function() {
+    let same = "export const Same = reactive(get => get(stateOf(worker('A', 1), 'a')) === get(stateOf(worker('A', 2), 'a')));";
+    let getter = "import { queryOf } from 'troupe'; export const Sum = reactive(get => get(queryOf('Cart', 1, 'sum')));";
+    let compiles = |parts: &[&str]| {
+        let files = BTreeMap::from([("main.js".to_owned(), parts.concat())]);
+        compiler::compile_files("main.js", &files, &BuildLimits::default()).is_ok()
+    };
+    assert!(compiles(&[QUEUE, same, WORKFLOW]) && compiles(&[QUEUE, getter]));
+    assert!(!compiles(&[QUEUE, same, getter]));
+    assert!(!compiles(&[
+        "import { stateOf } from 'troupe';",
+        QUEUE,
+        same,
+        getter
+    ]));
+}

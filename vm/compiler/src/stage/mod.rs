@@ -349,6 +349,10 @@ fn evaluate<'p>(
         stage.lints.borrow_mut().extend(lints);
         failures.into_iter().for_each(|error| errors.add(error));
     }
+    let reactive = specs.iter().find(|spec| spec.options.reactive);
+    if let Some(error) = reactive.and_then(|spec| graph.api_use().check_reactive(spec.span)) {
+        errors.add(error);
+    }
     let functions = freeze_functions(&mut machine, stage, &mut errors);
     // Trees refer to functions by index, so lowering needs all of them.
     if !errors.is_empty() {

@@ -52,6 +52,9 @@ pub(crate) const TREE_ONLY: &[&str] = TREE_NAMES.split_at(21).0;
 /// The names that prove that a program has a tree or reads one. Any other could be a mistake in a workflow.
 const DEFINING_NAMES: [&str; 3] = ["act", "effect", "stateOf"];
 
+/// The sources that only a program with trees has.
+const TREE_SOURCES: [&str; 2] = ["effect", "stateOf"];
+
 /// The use of the script API by a file, or by all files of a program.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ApiUse {
@@ -65,6 +68,8 @@ pub(crate) struct ApiUse {
     pub(crate) imports_workflow_names: bool,
     /// Whether `queryOf` is imported, through which reactive functions get values that are not JSON.
     reads_getters: bool,
+    /// Whether one of the [`TREE_SOURCES`] is imported, or is used without a declaration.
+    reads_tree_sources: bool,
 }
 
 impl ApiUse {
@@ -74,6 +79,7 @@ impl ApiUse {
         self.imports_shared_names |= other.imports_shared_names;
         self.imports_workflow_names |= other.imports_workflow_names;
         self.reads_getters |= other.reads_getters;
+        self.reads_tree_sources |= other.reads_tree_sources;
     }
 
     /// Returns whether a program gets the command tree API. One that imports nothing does.
@@ -92,7 +98,17 @@ impl ApiUse {
         self.reads_getters || !self.has_trees()
     }
 
+    /// Rejects a reactive function if its sources do not tell which rules its author expects.
+    pub(crate) fn check_reactive(self, span: Span) -> Option<Diagnostic> {
+        let message = "a program with reactive functions cannot use `queryOf` together with `stateOf` or `effect`";
+        (self.has_trees() && self.reads_getters && self.reads_tree_sources).then(|| {
+            Diagnostic::error(codes::NOT_A_SOURCE, span, message)
+                .with_hint("they compare and copy values differently; move one kind to an entry file of its own")
+        })
+    }
+
     fn import(&mut self, name: &str) {
+        self.reads_tree_sources |= TREE_SOURCES.contains(&name);
         self.reads_getters |= name == "queryOf";
         self.defines_trees |= DEFINING_NAMES.contains(&name);
         if TREE_ONLY.contains(&name) {
@@ -142,6 +158,8 @@ pub(super) fn scan(
     if is_own || record.requested_modules.contains_key("troupe") {
         search.visit_program(&parsed.program);
     }
+    let mut undeclared = search.used_sources.difference(&search.declared_sources);
+    search.found.reads_tree_sources |= undeclared.next().is_some();
     if search.declares_act {
         return (search.found, Vec::new());
     }
@@ -159,6 +177,9 @@ struct Search<'v, 'a> {
     /// The variables of `import * as name from "troupe"`.
     namespaces: BTreeSet<&'a str>,
     uses_act: bool,
+    /// The names of [`TREE_SOURCES`] that the file uses, and those that it declares.
+    used_sources: BTreeSet<&'a str>,
+    declared_sources: BTreeSet<&'a str>,
     /// Whether the file has an `act` of its own.
     declares_act: bool,
     /// Whether its `act` comes from another file. Only the build stage can tell what that function accepts.
@@ -208,6 +229,12 @@ impl<'a> Visit<'a> for Search<'_, 'a> {
 
     fn enter_node(&mut self, node: AstKind<'a>) {
         match node {
+            AstKind::BindingIdentifier(name) if TREE_SOURCES.contains(&name.name.as_str()) => {
+                self.declared_sources.insert(name.name.as_str());
+            }
+            AstKind::IdentifierReference(name) if TREE_SOURCES.contains(&name.name.as_str()) => {
+                self.used_sources.insert(name.name.as_str());
+            }
             AstKind::BindingIdentifier(name) => self.declares_act |= name.name == "act",
             AstKind::IdentifierReference(name) => self.uses_act |= name.name == "act",
             AstKind::StaticMemberExpression(member) => {
