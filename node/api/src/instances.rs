@@ -210,7 +210,7 @@ pub struct SizeView {
 pub struct UnresolvedView {
     /// The kind: `undo-failed`, `not-undone` (the undo did not run or finish), `interrupted` (a step was cut off before
     /// its undo was recorded), `open-call` (a call has no known outcome), `ambiguous` (a request may be a retry or a
-    /// new one) or `cut-off` (a method had not finished when its run ended).
+    /// new one) or `cut-off` (a method, or work that nothing awaited, had not finished when its run ended).
     pub kind: String,
     /// The line of the step, as `FILE:LINE`.
     pub at: String,

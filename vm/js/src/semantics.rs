@@ -76,5 +76,7 @@ predicates! {
         /// A command tree follows the rules that its program records: it loses no message, uses only its own secrets,
         /// and compares frozen values by content in both object models.
         follows_tree_rules,
+        /// The losers of all races are flagged, and the runtime can report the work that the end of a run cuts off.
+        reports_unfinished_work,
     }
 }

@@ -1,6 +1,8 @@
 // The functions that reach services, other workers and HTTP servers. Outside steps, a request is a step of its own.
 
 import { describeCall, describeHttp } from "./contents.ts";
+import { unfinished } from "./ends.ts";
+import type { Call } from "./ends.ts";
 import { isCancellation, locate, mark, misuse, rememberCalledBug, restoreClass } from "./errors.ts";
 import { resumes, takeRevival } from "./operator.ts";
 import { readKey, readOptions } from "./options.ts";
@@ -15,8 +17,8 @@ import { withOwnSecrets } from "./secrets.ts";
 import { currentTask, existingTask, nextRequestId, scheduler } from "./tasks.ts";
 
 type Native = (...all: unknown[]) => Promise<unknown>;
-/** A reply has the number of resumes at its call, because stored runs wait in `callWorker` without a variable for it. */
-type Sent = { resumes?: number };
+/** A reply has the facts of its call, because stored runs wait in `callWorker` without variables for them. */
+type Sent = { resumes?: number; work?: Call };
 
 const api = runtime.api as unknown as Record<string, Native>;
 const { call: nativeCall, send: nativeSend, spawn: nativeSpawn, cancel: nativeCancel } = api;
@@ -24,14 +26,17 @@ const { call: nativeCall, send: nativeSend, spawn: nativeSpawn, cancel: nativeCa
 async function callWorker(caller: Task, kind: string, send: (options: object) => Promise<unknown>): Promise<unknown> {
   const reply = send({ key: nextRequestId(caller.names, kind) });
   (reply as Sent).resumes = resumes;
+  unfinished?.add(((reply as Sent).work = { kind, promise: reply }));
   caller.frame.hasRequests = true;
   caller.frame.writes = (caller.frame.writes ?? 0) + 1;
   try {
     const result = await reply;
+    unfinished?.delete((reply as Sent).work!);
     takeRevival();
     noteReply(caller.frame);
     return result;
   } catch (error) {
+    unfinished?.delete((reply as Sent).work!);
     caller.frame.workerCall = undefined;
     // One resume covers all the replies that the run has held.
     const isHeld = (reply as Sent).resumes !== resumes && scheduler("calledBug", error) === "rolled back";

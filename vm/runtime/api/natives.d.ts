@@ -57,13 +57,15 @@ interface Scheduler {
   (operation: "withdrawTimeout", current: object, details: string): void;
   /** Tells whether the result of a promise reaches `root`, or the run if there is none, or has lost a race against a timer. */
   (operation: "fateOf", promise: Promise<unknown>, root: unknown): "awaited" | "timed out" | "unknown";
+  /** Also tells whether it has lost any other race. A cluster that is held at semantics 7 does not know that. */
+  (operation: "fateOf", promise: Promise<unknown>, root: unknown, anyRace: true): "awaited" | "timed out" | "lost" | "unknown";
   /** Returns whether a timer has caused this turn. */
   (operation: "isTimerTurn"): boolean;
   /** Returns the time of this turn, or of its first part if it has been divided. */
   (operation: "turnBegan"): number;
 
   /** Lists an unresolved side effect. One with a key stays until `resolveReport`. */
-  (operation: "report", kind: "open-call" | "not-undone" | "ambiguous", at: string, detail: string, key?: string): void;
+  (operation: "report", kind: "open-call" | "not-undone" | "ambiguous" | "cut-off", at: string, detail: string, key?: string): void;
   (operation: "resolveReport", key: string): void;
   /** Returns the idempotency key that a receiver sees for the name of a key. */
   (operation: "keyText", key: string): string;

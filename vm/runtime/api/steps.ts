@@ -1,6 +1,7 @@
 // `step` and `forEach`: gives each execution of a step its identity, and returns the results of those that have run.
 
 import { copyOf } from "./contents.ts";
+import { unfinished } from "./ends.ts";
 import { dismiss, kindOf, mark, misuse } from "./errors.ts";
 import { endUse, identify } from "./names.ts";
 import { readOptions, readStepOptions, requireFunction, requireOption } from "./options.ts";
@@ -68,9 +69,15 @@ async function performKeyed(caller: Task, fresh: Step): Promise<unknown> {
 }
 
 async function performOnce(caller: Task, fresh: Step): Promise<unknown> {
-  // An inner step may have an undo even if this one has none.
-  if (caller.saga?.hasEnded === false) await claim(fresh.id, caller.saga.outermost ?? caller.saga);
-  return await exclusively(fresh.id, () => performKeyed(caller, fresh));
+  // It has begun although it must first load its record.
+  unfinished?.add(fresh);
+  try {
+    // An inner step may have an undo even if this one has none.
+    if (caller.saga?.hasEnded === false) await claim(fresh.id, caller.saga.outermost ?? caller.saga);
+    return await exclusively(fresh.id, () => performKeyed(caller, fresh));
+  } finally {
+    unfinished?.delete(fresh);
+  }
 }
 
 /** Performs a step in the retry of a dead letter. */

@@ -1,6 +1,7 @@
 // `workflow` and `actor`, and the functions through which the scheduler enters their code.
 
-import { isBug, isCalledBug, misuse, suspendTurn } from "./errors.ts";
+import { beginRun, finishRun, reportUnfinished } from "./ends.ts";
+import { isBug, isCalledBug, isCancellation, misuse, suspendTurn } from "./errors.ts";
 import { takeFormerMethods } from "./formerly.ts";
 import { readOptions, requireFunction, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
@@ -86,10 +87,12 @@ function invoke(method: Body, receiver: unknown, args: unknown[], schemas: (Sche
 }
 
 async function runWorkflow(method: Body, receiver: unknown, input: unknown, { schemas }: Definition): Promise<unknown> {
+  beginRun();
   try {
-    return await invoke(method, receiver, [input], schemas.run, true);
+    return finishRun(await invoke(method, receiver, [input], schemas.run, true));
   } catch (error) {
     if (isBug(error, existingTask()?.frame) && suspendTurn(error)) return never();
+    if (!isCancellation(error)) reportUnfinished(false);
     throw error;
   }
 }

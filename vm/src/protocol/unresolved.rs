@@ -27,7 +27,7 @@ pub enum UnresolvedKind {
     OpenCall,
     /// A request may be a retry or a new one, so it may have taken effect too often or too rarely.
     Ambiguous,
-    /// A method had not finished when its run ended or was cancelled.
+    /// A method, or work that nothing awaits, had not finished when its run ended or was cancelled.
     CutOff,
 }
 

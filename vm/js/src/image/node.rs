@@ -146,6 +146,8 @@ impl Flags {
     pub const HAS_STREAMED: Flags = Flags(1 << 12);
     /// The scope's method has called `deleteSelf`. On the root of a run: that request is final.
     pub const DELETES: Flags = Flags(1 << 14);
+    /// The promise was pending when a `Promise.race` or `Promise.any` of it settled.
+    pub const LOST_RACE: Flags = Flags(1 << 15);
 }
 
 /// The contents of a node that are not values.

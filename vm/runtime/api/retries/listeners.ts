@@ -2,6 +2,7 @@
 
 import { onAbort } from "../aborts.ts";
 import { copyOf } from "../contents.ts";
+import { unfinished } from "../ends.ts";
 import { advise, mark } from "../errors.ts";
 import type { Message, Outgoing } from "../records.ts";
 import { isInThisTurn, outlivedTry, quiescence, scheduler } from "../tasks.ts";
@@ -30,6 +31,7 @@ export function newListener(current: Try | undefined, outgoing: Outgoing): Liste
   const listener = Promise.withResolvers() as Listener;
   listener.current = current;
   listener.outgoing = outgoing;
+  if (!current) unfinished?.add(listener);
   // A try that a stored program has begun may have no journal.
   const outlived = outlivedTry() as Try | undefined;
   if (outlived?.journal) listener.outlived = outlived;
@@ -59,6 +61,7 @@ export function attach(listener: Listener, request: Request): void {
 export function detach(listener: Listener): void {
   const { request, current } = listener;
   listener.isDetached = true;
+  unfinished?.delete(listener);
   if (request?.listener !== listener) return;
   request.listener = undefined;
   remove(current?.waiting, request);

@@ -1,5 +1,6 @@
 // Executes a step, and records how it has ended.
 
+import { unfinished } from "../ends.ts";
 import { isCalledBug, isCancellation, kindOf, locate, suspendTurn } from "../errors.ts";
 import { endUse } from "../names.ts";
 import { labelOf } from "../operator.ts";
@@ -53,6 +54,7 @@ function complete(step: Step, journal: Journal, value: unknown): void {
   let hasWrites = false;
   let hasEffect = false;
   for (const request of journal.requests) {
+    if (request.listener && !request.outgoing!.options.isOneWay) unfinished?.add(request.listener);
     if (request.isRead) continue;
     hasWrites = true;
     const isDone = hasSucceeded(request);
@@ -106,6 +108,7 @@ export async function execute(step: Step): Promise<unknown> {
   journal.failures = 0;
   step.state = "running";
   noteStart(journal);
+  unfinished?.add(step);
   try {
     const value = await runtime.runIn(scope, () => runTries(step, journal));
     complete(step, journal, value);
@@ -123,6 +126,7 @@ export async function execute(step: Step): Promise<unknown> {
     throw error;
   } finally {
     noteEnd(journal);
+    unfinished?.delete(step);
     if (step.hasBackedOff) scheduler("endRetries");
     save(step);
     step.hasLongLog &&= false;

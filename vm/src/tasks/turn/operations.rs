@@ -79,7 +79,7 @@ impl<'p> Scheduler<'_, 'p> {
             "copy" => self.copy_intact(first),
             "isFromPackage" => Ok(self.is_drawn(&text_of(&first), true).into()),
             "isNew" => self.is_new(&text_of(&first)),
-            "fateOf" => self.fate_of(first, second),
+            "fateOf" => self.fate_of(first, second, !third.is_undefined()),
             "isTimerTurn" => Ok(self.machine.state.is_timer_turn.into()),
             "turnBegan" => Ok(Value::number(self.began_ms() as f64)),
             "nextTime" => self.next_time(&text_of(&first), second),
@@ -171,6 +171,7 @@ impl<'p> Scheduler<'_, 'p> {
         let kind = match text_of(&kind).as_str() {
             "open-call" => UnresolvedKind::OpenCall,
             "not-undone" => UnresolvedKind::NotUndone,
+            "cut-off" if self.machine.semantics.reports_unfinished_work() => UnresolvedKind::CutOff,
             _ => UnresolvedKind::Ambiguous,
         };
         self.report(Unresolved {

@@ -159,8 +159,14 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    /// Tells whether the result of a promise reaches `root`, or gets lost in a race that a timer has won.
-    pub(super) fn fate_of(&mut self, start: Value<'p>, root: Value<'p>) -> Completion<'p> {
+    /// Tells whether the result of a promise reaches `root`, or gets lost in a race that a timer has won, or in `any_race`.
+    pub(super) fn fate_of(
+        &mut self,
+        start: Value<'p>,
+        root: Value<'p>,
+        any_race: bool,
+    ) -> Completion<'p> {
+        let any_race = any_race && self.machine.semantics.reports_unfinished_work();
         let run = Destination::Run(self.changes.root);
         let destination = root.as_node().map_or(run, Destination::Promise);
         let Some(start) = start.as_node() else {
@@ -169,6 +175,7 @@ impl<'p> Scheduler<'_, 'p> {
         let fate = match self.machine.follow_result(start, destination)? {
             (_, true) => "awaited",
             (Some(lost_at), _) if self.machine.node(lost_at).has(Flags::TIMED_OUT) => "timed out",
+            _ if any_race && self.machine.has_lost_race(start, destination)? => "lost",
             _ => "unknown",
         };
         Ok(self.machine.text(fate))

@@ -49,6 +49,9 @@ impl Machine<'_> {
             let is_race = self.node(callback).slots.len() == 1;
             let is_rejected = self.node(combinator).word == promise::REJECTED;
             self.abandon(input, is_race, is_rejected);
+            if is_race && self.semantics.reports_unfinished_work() {
+                self.node_mut(input).set_flag(Flags::LOST_RACE, true);
+            }
         }
     }
 
@@ -71,6 +74,21 @@ impl Machine<'_> {
         start: HeapId,
         destination: Destination,
     ) -> Result<(Option<HeapId>, bool), Trap> {
+        self.follow_to(Flags::ABANDONED, start, destination)
+    }
+
+    /// Returns whether the result of a promise is not awaited, and reaches the loser of any race.
+    pub fn has_lost_race(&mut self, start: HeapId, destination: Destination) -> Result<bool, Trap> {
+        self.follow_to(Flags::LOST_RACE, start, destination)
+            .map(|(lost_at, _)| lost_at.is_some())
+    }
+
+    fn follow_to(
+        &mut self,
+        flag: Flags,
+        start: HeapId,
+        destination: Destination,
+    ) -> Result<(Option<HeapId>, bool), Trap> {
         let (mut visited, mut next, mut found, mut is_awaited) = (vec![start], 0, None, false);
         while let Some(id) = visited.get(next).copied() {
             let node = self.node(id);
@@ -83,7 +101,7 @@ impl Machine<'_> {
                 found = None;
                 break;
             }
-            found = found.or(node.has(Flags::ABANDONED).then_some(id));
+            found = found.or(node.has(flag).then_some(id));
             for receiver in self.receivers(id) {
                 if !visited.contains(&receiver) {
                     visited.push(receiver);
