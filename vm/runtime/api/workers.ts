@@ -89,7 +89,9 @@ function invoke(method: Body, receiver: unknown, args: unknown[], schemas: (Sche
 async function runWorkflow(method: Body, receiver: unknown, input: unknown, { schemas }: Definition): Promise<unknown> {
   beginRun();
   try {
-    return finishRun(await invoke(method, receiver, [input], schemas.run, true));
+    // Stored runs wait here, and have no register for a function that is loaded before the wait.
+    const result = await invoke(method, receiver, [input], schemas.run, true);
+    return finishRun(result);
   } catch (error) {
     if (isBug(error, existingTask()?.frame) && suspendTurn(error)) return never();
     if (!isCancellation(error)) reportUnfinished(false);
