@@ -68,5 +68,5 @@ def migration(page: Page) -> None:
     write_order(changed.replace('as: "charge"', 'as: "debit"'))
     assert "cannot migrate" in page.run("troupe deploy order.js --migrate --dry-run", status=1)
     write_order(changed)
-    assert "--accept requests" in page.run("troupe deploy order.js --migrate --dry-run", status=1)
+    assert "past has changed" in page.run("troupe deploy order.js --migrate --dry-run", status=1)
     assert "migrated 1 running instance" in page.run("troupe deploy order.js --migrate --accept requests")

@@ -53,8 +53,9 @@ fn versions_share_their_storage_and_survive_a_split_and_a_restore() {
     assert_eq!(run(&cluster, "call Job/0 parts"), json!(vec![0; 6]));
     let backup = back_up(&cluster, "all.backup");
     // The system group and each group have a copy of what the versions share: two copies before, and three now.
+    // Without sharing, there would be twelve. Each version adds the chunks around its edit, whose size varies with the runtime.
     let [before, now] = [&first, &backup].map(|path| path.metadata().unwrap().len());
-    assert!(now < 2 * before, "{now} bytes, after {before}");
+    assert!(2 * now < 5 * before, "{now} bytes, after {before}");
 
     cluster.nodes[0].kill();
     cluster.nodes[0].lose_data();
