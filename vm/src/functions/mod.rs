@@ -62,6 +62,11 @@ impl<'a> Functions<'a> {
         self.host
     }
 
+    /// Returns whether a function has created a property `secret` from data, and not from its source.
+    pub(crate) fn has_computed_secret_key(&self) -> bool {
+        self.machine.state.has_computed_watched_key
+    }
+
     pub(crate) fn limits(&self) -> &'a Limits {
         self.machine.limits
     }
@@ -160,6 +165,7 @@ impl<'a> Functions<'a> {
 fn adapt_to(machine: &mut Machine<'_>, program: &Program, worker: &WorkerDefinition) {
     if let Some(rules) = worker.tree_rules(machine.semantics) {
         machine.state.parses_all_dates = true;
+        machine.state.watched_key = Some("secret");
         machine.state.is_in_tree = program.is_standard() && !rules.preserves_values;
         machine.state.compares_contents = machine.state.is_in_tree;
     }

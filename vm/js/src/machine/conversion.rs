@@ -251,6 +251,14 @@ impl<'p> Machine<'p> {
         Ok(key)
     }
 
+    /// Must precede each write of a property whose key the script has computed.
+    #[inline]
+    pub(crate) fn note_computed_key(&mut self, key: Option<&Text>) {
+        if let Some(watched) = self.state.watched_key {
+            self.state.has_computed_watched_key |= key.is_some_and(|key| *key == *watched);
+        }
+    }
+
     /// Throws a `TypeError` unless the value is callable.
     pub fn require_function(&mut self, value: &Value<'p>) -> Result<(), Trap> {
         if value.is_function() || matches!(value, Value::Host(_)) {

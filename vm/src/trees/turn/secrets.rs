@@ -38,11 +38,12 @@ impl Run<'_> {
         };
         let limits = self.functions.limits();
         let is_foreign = |name: &str| {
-            // A function may have decoded its input first, for example from Base64.
+            // A function may have decoded its input, with `JSON.parse` or with a parser of its own.
             let mut all = inputs()
                 .into_iter()
                 .chain(self.functions.host().parsed_texts());
-            all.any(|it| selects(&it, name, rules, limits))
+            self.functions.has_computed_secret_key()
+                || all.any(|it| selects(&it, name, rules, limits))
         };
         restricted(message, rules, is_foreign)
             .map_err(|problem| self.at_command(ScriptError::new(codes::NOT_A_MESSAGE, problem)))

@@ -44,6 +44,7 @@ impl<'p> Machine<'p> {
                 let key = self.pop();
                 let object = self.top();
                 let key = self.to_key(&key)?;
+                self.note_computed_key(Some(&key));
                 self.set_property(&object, &key, value)?;
             }
             Instruction::SpreadObject => {

@@ -574,6 +574,7 @@ impl<'p> Machine<'p> {
             return Ok(());
         }
         let key = self.to_key(key)?;
+        self.note_computed_key(Some(&key));
         self.set_property(object, &key, value)
     }
 

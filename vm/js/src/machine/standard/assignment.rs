@@ -76,6 +76,7 @@ impl<'p> Machine<'p> {
     ) -> Result<(), Trap> {
         let [target, key, value] = operands.map(|at| self.stack[at].by_words());
         self.stack.set_known_top(to);
+        self.note_computed_key(key.as_text());
         match (target, key_of(key)) {
             (Value::Node(object), Some(key))
                 if !key.is_private() && self.try_assign(object, key, value)? => {}
@@ -83,6 +84,7 @@ impl<'p> Machine<'p> {
                 if name.is_marked() && self.try_assign_field(object, name, value) => {}
             _ => {
                 let key = self.member_key(&target, &key)?;
+                self.note_computed_key(key.slot().as_text());
                 self.write_member(&target, &key, value)?;
             }
         }

@@ -229,9 +229,12 @@ impl<'p> Machine<'p> {
             Instruction::DefineProperty(name) => {
                 Some(self.code.links.property_keys[name as usize].clone())
             }
-            Instruction::DefineElement => Some(self.pop())
-                .map(|name| self.to_property_key(&name))
-                .transpose()?,
+            Instruction::DefineElement => {
+                let name = self.pop();
+                let key = self.to_property_key(&name)?;
+                self.note_computed_key(key.slot().as_text());
+                Some(key)
+            }
             _ => None,
         };
         let target = self.pop();

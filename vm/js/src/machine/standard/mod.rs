@@ -87,6 +87,10 @@ pub struct State<'p> {
     pub is_in_tree: bool,
     /// Whether a restricted program accepts the same dates as a standard one.
     pub parses_all_dates: bool,
+    /// A property whose creation with a computed key sets `has_computed_watched_key`.
+    pub watched_key: Option<&'static str>,
+    /// Whether this turn has written `watched_key` with a computed key.
+    pub has_computed_watched_key: bool,
     rare: Option<Box<Rare>>,
 }
 
@@ -126,6 +130,8 @@ impl<'p> State<'p> {
             compares_contents: false,
             is_in_tree: false,
             parses_all_dates: false,
+            watched_key: None,
+            has_computed_watched_key: false,
             rare: None,
         }
     }

@@ -132,6 +132,7 @@ fn from_entries<'p>(
         let key = machine.element(&pair, &Value::number(0.0))?;
         let value = machine.element(&pair, &Value::number(1.0))?;
         let key = machine.to_key(&key)?;
+        machine.note_computed_key(Some(&key));
         machine.set_property(&object, &key, value)?;
     }
     Ok(object)

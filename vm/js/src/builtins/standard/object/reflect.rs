@@ -81,6 +81,7 @@ fn define_property<'p>(
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     let (object, key) = property(machine, arguments)?;
+    machine.note_computed_key(key.slot().as_text());
     let descriptor = machine.to_descriptor(argument(arguments, 2))?;
     machine
         .try_define(object, &key, descriptor)
@@ -95,6 +96,7 @@ fn get<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) ->
 
 fn set<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
     let (object, key) = property(machine, arguments)?;
+    machine.note_computed_key(key.slot().as_text());
     let receiver = arguments.get(3).copied().unwrap_or(Value::Node(object));
     machine
         .try_set(object, &key, *argument(arguments, 2), receiver)

@@ -143,6 +143,7 @@ fn define_property<'p>(
     )?;
     let key = machine.to_property_key(argument(arguments, 1))?;
     let descriptor = machine.to_descriptor(argument(arguments, 2))?;
+    machine.note_computed_key(key.slot().as_text());
     machine.define(object, key, descriptor)?;
     Ok(Value::Node(object))
 }
@@ -194,6 +195,7 @@ fn from_entries<'p>(
         let entry = machine.require_node(&entry, "an entry")?;
         let (key, value) = (machine.get(entry, 0)?, machine.get(entry, 1)?);
         let key = machine.to_property_key(&key)?;
+        machine.note_computed_key(key.slot().as_text());
         machine.insert(object, key, value, Attributes::ALL)
     })?;
     Ok(Value::Node(object))
