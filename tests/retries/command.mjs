@@ -1,9 +1,12 @@
-// The options and the summary that both generators share.
+// The command line, the batches and the summary that both generators share.
 
+import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 
 const USAGE = "usage: run.mjs TROUPE [--first-seed=N] [--runs=N] [--sdk-runs=N] [--verdicts=FILE]";
 const DEFAULT_RUNS = 250;
+
+/** @typedef {ReturnType<typeof readOptions>} Options */
 
 /** @param {string} text */
 function wholeNumber(text) {
@@ -11,7 +14,7 @@ function wholeNumber(text) {
   return Number(text);
 }
 
-export function readOptions() {
+function readOptions() {
   const names = ["first-seed", "runs", "sdk-runs", "verdicts"];
   const options = Object.fromEntries(names.map(name => [name, { type: "string" }]));
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
@@ -32,4 +35,28 @@ export function readOptions() {
 /** @type {(values: string[]) => string} */
 export function tally(values) {
   return [...new Set(values)].sort().map(value => `${value}: ${values.filter(it => it === value).length}`).join(", ") || "none";
+}
+
+/** @type {<T>(count: number, size: number, options: Options, runBatch: (seeds: number[]) => Promise<T[]>) => Promise<T[]>} */
+export async function inBatches(count, size, { firstSeed, deadline }, runBatch) {
+  const results = [];
+  do {
+    const length = Math.min(size, count - results.length);
+    results.push(...await runBatch(Array.from({ length }, (_, offset) => firstSeed + results.length + offset)));
+  } while (results.length < count && Date.now() < deadline);
+  return results;
+}
+
+/** @param {(set: "plain" | "sdk", options: Options) => Promise<void>} runSet */
+export async function main(runSet) {
+  try {
+    const options = readOptions();
+    if (options.verdicts) writeFileSync(options.verdicts, "");
+    for (const [set, count] of Object.entries(options.runs)) {
+      if (count > 0) await runSet(set, options);
+    }
+  } catch (error) {
+    console.error(error.message);
+    process.exitCode = 2;
+  }
 }

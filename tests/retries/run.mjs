@@ -3,7 +3,7 @@
 
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readOptions, tally } from "./command.mjs";
+import { inBatches, main, tally } from "./command.mjs";
 import { judge } from "./invariants.mjs";
 import { describe, generate, withPayments } from "./scenarios.mjs";
 import { inProject, printedBy } from "./stage.mjs";
@@ -56,15 +56,13 @@ function report({ set, scenario, trace, options }) {
   return { verdict, reasons };
 }
 
-/** @type {(set: "plain" | "sdk", options: ReturnType<typeof readOptions>) => Promise<void>} */
+/** @type {(set: "plain" | "sdk", options: import("./command.mjs").Options) => Promise<void>} */
 async function runSet(set, options) {
-  const results = [];
-  do {
-    const length = Math.min(BATCH_SIZES[set], options.runs[set] - results.length);
-    const scenarios = Array.from({ length }, (_, offset) => generate(options.firstSeed + results.length + offset, set === "sdk"));
+  const results = await inBatches(options.runs[set], BATCH_SIZES[set], options, async seeds => {
+    const scenarios = seeds.map(seed => generate(seed, set === "sdk"));
     const traces = await runScenarios(scenarios, { ...options, set });
-    results.push(...scenarios.map((scenario, index) => report({ set, scenario, trace: traces[index], options })));
-  } while (results.length < options.runs[set] && Date.now() < options.deadline);
+    return scenarios.map((scenario, index) => report({ set, scenario, trace: traces[index], options }));
+  });
   const having = verdict => results.filter(result => result.verdict === verdict);
   const counts = ["right", "stopped", "wrong"].map(verdict => `${having(verdict).length} ${verdict}`);
   console.log(`${results.length} ${set} runs from seed ${options.firstSeed}: ${counts.join(", ")}`);
@@ -73,7 +71,7 @@ async function runSet(set, options) {
   if (having("wrong").length > 0) process.exitCode = 1;
 }
 
-/** @type {(set: "plain" | "sdk", options: ReturnType<typeof readOptions>) => Promise<void>} Runs what few seeds generate. */
+/** @type {(set: "plain" | "sdk", options: import("./command.mjs").Options) => Promise<void>} Runs what few seeds generate. */
 async function runRareScenarios(set, options) {
   const lines = readFileSync(new URL(`rare-${set}.jsonl`, import.meta.url), "utf8").trim().split("\n");
   const scenarios = lines.map(line => withPayments(JSON.parse(line)));
@@ -83,14 +81,7 @@ async function runRareScenarios(set, options) {
   if (results.some(({ verdict }) => verdict === "wrong")) process.exitCode = 1;
 }
 
-try {
-  const options = readOptions();
-  if (options.verdicts) writeFileSync(options.verdicts, "");
-  for (const [set, count] of Object.entries(options.runs)) {
-    if (count > 0) await runSet(set, options);
-    if (count > 1) await runRareScenarios(set, options);
-  }
-} catch (error) {
-  console.error(error.message);
-  process.exitCode = 2;
-}
+await main(async (set, options) => {
+  await runSet(set, options);
+  if (options.runs[set] > 1) await runRareScenarios(set, options);
+});

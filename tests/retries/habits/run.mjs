@@ -3,7 +3,7 @@
 
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readOptions, tally } from "../command.mjs";
+import { inBatches, main, tally } from "../command.mjs";
 import { inProject, printedBy } from "../stage.mjs";
 import { intendedOutcomes } from "./oracle.mjs";
 import { generate, moduleOf } from "./programs.mjs";
@@ -30,7 +30,7 @@ function printRun({ source }, { requests, stops, unresolved }) {
   for (const line of [...stops.map(({ code, message }) => `${code}: ${message}`), ...unresolved]) console.log(`  ${line}`);
 }
 
-/** @type {(programs: import("./programs.mjs").Program[], set: "plain" | "sdk", options: ReturnType<typeof readOptions>) => Promise<object[]>} */
+/** @type {(programs: import("./programs.mjs").Program[], set: "plain" | "sdk", options: import("../command.mjs").Options) => Promise<object[]>} */
 function runBatch(programs, set, options) {
   return inProject(new URL("project", import.meta.url), set, async project => {
     writeFileSync(join(project, "programs.js"), moduleOf(programs, { api: "troupe", clients: `./${set}.js` }));
@@ -51,27 +51,14 @@ function runBatch(programs, set, options) {
   });
 }
 
-/** @type {(set: "plain" | "sdk", options: ReturnType<typeof readOptions>) => Promise<void>} */
+/** @type {(set: "plain" | "sdk", options: import("../command.mjs").Options) => Promise<void>} */
 async function runSet(set, options) {
-  const results = [];
-  do {
-    const length = Math.min(BATCH_SIZES[set], options.runs[set] - results.length);
-    const programs = Array.from({ length }, (_, offset) => generate(options.firstSeed + results.length + offset, set));
-    results.push(...await runBatch(programs, set, options));
-  } while (results.length < options.runs[set] && Date.now() < options.deadline);
+  const results = await inBatches(options.runs[set], BATCH_SIZES[set], options, seeds =>
+    runBatch(seeds.map(seed => generate(seed, set)), set, options));
   const counts = ["right", "rescued", "stopped", "wrong"].map(verdict => `${results.filter(it => it.verdict === verdict).length} ${verdict}`);
   console.log(`${results.length} ${set} programs from seed ${options.firstSeed}: ${counts.join(", ")}`);
   console.log(`  wrong runs by kind: ${tally(results.flatMap(({ kinds }) => kinds))}`);
   if (results.some(({ verdict }) => verdict === "wrong")) process.exitCode = 1;
 }
 
-try {
-  const options = readOptions();
-  if (options.verdicts) writeFileSync(options.verdicts, "");
-  for (const [set, count] of Object.entries(options.runs)) {
-    if (count > 0) await runSet(set, options);
-  }
-} catch (error) {
-  console.error(error.message);
-  process.exitCode = 2;
-}
+await main(runSet);
