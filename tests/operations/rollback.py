@@ -17,7 +17,6 @@ from pathlib import Path
 from memory import MemoryGuard
 from steps import Backup, await_redundancy, back_up, check_logs, groups, restore, settle
 from testbed import HOST, ROOT, Cluster, Failure, Server, Testbed, main, run, until
-from transfers import SCRIPT as ACCOUNTS
 from transfers import Transfers
 from upgrade import read_options, released_binary
 from upgrade_orders import WORKERS, WORKFLOWS, Bank, Orders
@@ -106,8 +105,6 @@ class Drill:
         revised = WORKFLOWS.read_text().replace("REVISION = 0", f"REVISION = {self.revision}")
         workflows = self.write(WORKFLOWS.name, revised)
         cluster.command("deploy", workflows)
-        accounts = ACCOUNTS.read_text().replace("daemon: true", f'daemon: true, retention: "{self.revision + 1}d"')
-        cluster.command("deploy", "--migrate", self.write(ACCOUNTS.name, accounts))
         self.orders.trade()
         # The old release must be able to apply the plan and its verdicts.
         cluster.command("deploy", "--migrate", workflows)

@@ -8,7 +8,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
+use axum::http::Uri;
+use axum::http::uri::Scheme;
 use cluster_raft::latencies::Latencies;
 use cluster_raft::leadership::{ConsoleSink, ProgramSpanSink};
 use cluster_raft::membership::discovery::Discovery;
@@ -37,6 +39,7 @@ use crate::deployment::{collect_programs, complete_rollouts};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
 use crate::http::{
     Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState, Trust,
+    is_loopback_name,
 };
 use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
@@ -231,6 +234,7 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
         return Access::open(directory).map(Some);
     }
     if http.ip().is_loopback() && !config.open {
+        refuse_plain_tunnel(config.public_url.as_deref())?;
         return Ok(None);
     }
     if !config.open {
@@ -242,6 +246,25 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
     }
     tracing::warn!(%http, "this node is unsecured: every client that can reach it has full access");
     Ok(None)
+}
+
+/// An unsecured node does not speak TLS, so a tunnel that only passes bytes has an `http` address. Through it, anyone
+/// could send the very request that a local client sends.
+fn refuse_plain_tunnel(public_url: Option<&str>) -> anyhow::Result<()> {
+    let Some(url) = public_url else {
+        return Ok(());
+    };
+    let uri: Uri = url
+        .parse()
+        .with_context(|| format!("public_url = `{url}`"))?;
+    if uri.scheme() == Some(&Scheme::HTTP) && !uri.host().is_some_and(is_loopback_name) {
+        bail!(
+            "E-open: the clients of `{url}` could pass for local ones, and no access rules are configured; use a \
+             tunnel with an https address, or create access rules with `troupe secrets new DIR --admin NAME` and \
+             pass --secrets DIR"
+        );
+    }
+    Ok(())
 }
 
 fn trust(config: &Config) -> Trust {

@@ -305,7 +305,7 @@ fn a_deploy_waits_for_the_upgrade_to_semantics_7() {
 }
 
 #[test]
-fn a_cluster_held_at_semantics_7_accepts_deploys() {
+fn a_cluster_held_at_semantics_7_accepts_deploys_except_of_trees() {
     let archive = "format-5-semantics-7/data.tar.xz";
     let stored = Stored::open_folder(archive, "./node-killed/node-1", &["--hold-upgrade"]);
     let listed = stored.unsafe_workers();
@@ -328,4 +328,15 @@ export const Doubler = actor(class { double(value: number): number { return 2 * 
     );
     assert_eq!(reply.expect(200).body, json!(8));
     assert_eq!(http.get("/v1/cluster").body["semantics"], 7);
+
+    // Under version 7, this tree would drop a message that arrives early.
+    let tree =
+        "export const Gate = act(() => waitFor(m => m.first, () => waitFor(m => m.second)));";
+    let request = json!({ "files": [{ "name": "gate.js", "source": tree }] });
+    http.post("/v1/programs", &request)
+        .expect_problem(409, "E-semantics");
+    stored.troupe(&["cluster", "finalize"]).expect_code(0);
+    until("the deploy of the tree", TIMEOUT, || {
+        (http.post("/v1/programs", &request).status == 200).then_some(())
+    });
 }

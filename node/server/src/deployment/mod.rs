@@ -159,11 +159,10 @@ impl Deployment {
     fn check_supported(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
         let gateway = &self.gateway;
         for Deployed { file, program, .. } in programs {
-            // A node of the last release would accept the program, and take its trees for workflows.
-            if program.is_mixed() && !gateway.supports(vm::Semantics::runs_mixed_programs) {
-                let subject = format!(
-                    "`{file}` has a command tree beside workflows, actors or standard JavaScript, which"
-                );
+            // Until then, a tree would drop the messages that it now keeps, or be taken for a workflow.
+            let has_trees = program.workers().any(vm::WorkerDefinition::is_tree);
+            if has_trees && !gateway.supports(vm::Semantics::follows_tree_rules) {
+                let subject = format!("`{file}` has a command tree, which");
                 return Err(gateway.needs_upgrade(&subject));
             }
             let budget = program

@@ -4,12 +4,16 @@
 //! connects from the same address on behalf of anyone, so a forwarded request reaches only the routes that carry their
 //! own proof: callbacks, webhooks and the live socket.
 
+#[cfg(target_os = "linux")]
+mod accounts;
+
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use api::Problem;
 use axum::http::{HeaderName, Method, Request, Version, header};
+use tokio::net::TcpStream;
 
 use super::origin::name_of;
 
@@ -47,8 +51,12 @@ pub enum Trust {
 pub(super) enum Forwarded {
     Header(HeaderName),
     Host(String),
-    /// By default, nginx replaces the host and adds no header, but speaks HTTP/1.0 to its upstream.
+    /// Many versions of nginx replace the host and add no header, but speak HTTP/1.0 to their upstream.
     Http10,
+    /// The requests of a proxy can equal those of a local client, but a system service has an account of its own.
+    Account(u32),
+    /// The client has closed its socket, or is in another network namespace, so its account is unknown.
+    NoAccount,
 }
 
 impl fmt::Display for Forwarded {
@@ -57,11 +65,24 @@ impl fmt::Display for Forwarded {
             Forwarded::Header(name) => write!(out, "it has the header `{name}`"),
             Forwarded::Host(host) => write!(out, "it names the host `{host}`"),
             Forwarded::Http10 => write!(out, "it uses HTTP/1.0, as nginx does"),
+            Forwarded::Account(user) => {
+                write!(out, "its client runs as another user, with id {user}")
+            }
+            Forwarded::NoAccount => write!(out, "no process of this machine holds its connection"),
         }
     }
 }
 
 impl Trust {
+    /// Returns the evidence that applies to all requests of a connection. The server adds it to their extensions.
+    pub(super) fn forwarded_connection(&self, stream: &TcpStream) -> Option<Forwarded> {
+        match self {
+            #[cfg(target_os = "linux")]
+            Trust::LocalClients { .. } => accounts::foreign_client(stream),
+            _ => None,
+        }
+    }
+
     /// Returns the evidence if the node trusts only local clients, and the request has come through a proxy.
     pub(super) fn forwarded<B>(&self, request: &Request<B>) -> Option<Forwarded> {
         let Trust::LocalClients { listen_address } = self else {
@@ -79,7 +100,10 @@ impl Trust {
         if let Some(host) = foreign_host {
             return Some(Forwarded::Host(host.to_owned()));
         }
-        (request.version() < Version::HTTP_11).then_some(Forwarded::Http10)
+        if request.version() < Version::HTTP_11 {
+            return Some(Forwarded::Http10);
+        }
+        request.extensions().get::<Forwarded>().cloned()
     }
 
     /// Returns whether the client of a request has full access without a token.
@@ -104,8 +128,9 @@ impl Forwarded {
             "the request came through a proxy or a tunnel ({self}); this node has no access rules, so {consequence}"
         );
         Problem::new(403, "E-unsecured", "forwarded request rejected", detail).with_hint(
-            "connect directly to the node's loopback address, or create access rules with `troupe secrets new DIR \
-             --admin NAME` and pass --secrets DIR; --open gives full access to everyone who can reach the proxy",
+            "connect directly to the node's loopback address, as the user that runs it, or create access rules with \
+             `troupe secrets new DIR --admin NAME` and pass --secrets DIR; --open gives full access to everyone who can \
+             reach the proxy",
         )
     }
 }
@@ -116,14 +141,18 @@ fn is_proxy_header(name: &HeaderName) -> bool {
 }
 
 fn is_local(host: &str, listen_address: &str) -> bool {
-    let name = name_of(host).to_ascii_lowercase();
+    let name = name_of(host);
+    is_loopback_name(name) || name.eq_ignore_ascii_case(name_of(listen_address))
+}
+
+/// Returns whether a host name or address, without a port, always means the machine that uses it.
+pub fn is_loopback_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
     if let Ok(address) = name.trim_matches(['[', ']']).parse::<IpAddr>() {
         // A connection to the unspecified address reaches the loopback interface.
         return address.to_canonical().is_loopback() || address.is_unspecified();
     }
-    name == "localhost"
-        || name.ends_with(".localhost")
-        || name.eq_ignore_ascii_case(name_of(listen_address))
+    name == "localhost" || name.ends_with(".localhost")
 }
 
 /// Returns whether a route is authorized by its address, a signature or a user token. The router matches paths without

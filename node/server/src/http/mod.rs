@@ -47,7 +47,7 @@ use crate::telemetry::SinkCounts;
 use crate::test_clock::StoredClock;
 pub use cluster::metrics::RequestLatencies;
 pub use console::set_console_files;
-pub use forwarding::Trust;
+pub use forwarding::{Trust, is_loopback_name};
 pub use origin::Hosts;
 pub use routes::specification;
 pub use server::{ResponseCounts, Server};

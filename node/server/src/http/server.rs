@@ -31,7 +31,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::forwarding::Trust;
+use super::forwarding::{Forwarded, Trust};
 use super::origin::{self, Hosts};
 use super::preferences::preference;
 use super::problems;
@@ -167,19 +167,20 @@ async fn serve(
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
+    let forwarded = service.trust.forwarded_connection(&stream);
     let encryption = service.encryption.take();
     let acceptor = encryption
         .as_ref()
         .and_then(|encryption| encryption.acceptor());
     let Some((encryption, acceptor)) = encryption.zip(acceptor) else {
-        return serve_requests(stream, service, slot, stopped).await;
+        return serve_requests(stream, forwarded, service, slot, stopped).await;
     };
     match tls::encrypt(&acceptor, stream).await {
         Ok(stream) => {
             if let Some(certified) = tls::client_certificate(encryption, &stream) {
                 service.router = service.router.layer(Extension(certified));
             }
-            serve_requests(stream, service, slot, stopped).await;
+            serve_requests(stream, forwarded, service, slot, stopped).await;
         }
         Err(error) => tracing::debug!(%error, "TLS handshake failed"),
     }
@@ -187,6 +188,7 @@ async fn serve(
 
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
+    forwarded: Option<Forwarded>,
     service: Service,
     slot: Arc<Slot>,
     mut stopped: watch::Receiver<bool>,
@@ -200,6 +202,9 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             request.extensions_mut().insert(ConnectionPermit {
                 _slot: Arc::clone(&slot),
             });
+        }
+        if let Some(forwarded) = &forwarded {
+            request.extensions_mut().insert(forwarded.clone());
         }
         own.has_body
             .store(!request.body().is_end_stream(), Ordering::Relaxed);

@@ -184,6 +184,18 @@ fn a_node_without_rules_is_not_open_to_others() {
         "{}",
         rejected.stderr
     );
+
+    let mut tunnelled = Command::new(troupe_binary());
+    tunnelled.args([
+        "node",
+        "--http",
+        "127.0.0.1:0",
+        "--public-url",
+        "http://tunnel.example:4711",
+        "--data",
+    ]);
+    let rejected = run(tunnelled.arg(directory.path().join("data"))).expect_code(1);
+    assert!(rejected.stderr.contains("E-open"), "{}", rejected.stderr);
 }
 
 #[test]

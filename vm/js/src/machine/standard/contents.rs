@@ -8,14 +8,11 @@ use std::collections::BTreeMap;
 use super::Machine;
 use super::data::frozen_data;
 use crate::bytecode::standard::FileOrigin;
-use crate::data::Data;
 use crate::data::value::{HeapId, Value};
+use crate::data::{Capture, Data, FunctionIndex};
 use crate::error::Trap;
 use crate::image::{Attributes, Class, Entries, Intrinsic, Slot};
 use crate::machine::freeze::Purpose;
-
-/// The deepest module constant that has a content. It also ends the walk of a cycle.
-const DEPTH_MAX: u32 = 32;
 
 /// The bytes that one instruction compares or encodes.
 const BYTES_PER_INSTRUCTION: u64 = 16;
@@ -47,7 +44,7 @@ impl<'p> Machine<'p> {
         if !self.may_have_content(left) || !self.may_have_content(right) {
             return Ok(false);
         }
-        let (Some(left), Some(right)) = (self.content(left)?, self.content(right)?) else {
+        let (Some(left), Some(right)) = (self.content(left, 0)?, self.content(right, 0)?) else {
             return Ok(false);
         };
         let bytes = left.shape().byte_count.min(right.shape().byte_count);
@@ -57,7 +54,7 @@ impl<'p> Machine<'p> {
 
     /// Returns the node that collections use as the key for all nodes with the same content.
     pub(crate) fn key_by_content(&mut self, id: HeapId) -> Result<HeapId, Trap> {
-        let Some(content) = self.content(id)? else {
+        let Some(content) = self.content(id, 0)? else {
             return Ok(id);
         };
         self.spend(u64::from(content.shape().byte_count) / BYTES_PER_INSTRUCTION)?;
@@ -114,8 +111,8 @@ impl<'p> Machine<'p> {
                     && recorded.is_some_and(|it| it.contains_key(&id.index())))
     }
 
-    fn content(&mut self, id: HeapId) -> Result<Option<Data>, Trap> {
-        if !self.may_have_content(id) {
+    fn content(&mut self, id: HeapId, depth: u16) -> Result<Option<Data>, Trap> {
+        if !self.may_have_content(id) || depth > self.limits.value_depth {
             return Ok(None);
         }
         if let Some(data) = frozen_data(self.node(id)) {
@@ -124,25 +121,79 @@ impl<'p> Machine<'p> {
         if let Some(known) = self.state.rare().contents.by_node.get(&id.index()) {
             return Ok(known.clone());
         }
-        let content = if self.is_plain_data(id, 0)? {
+        // A cycle meets this entry, and continues with the node's identity.
+        self.state.rare().contents.by_node.insert(id.index(), None);
+        let content = if self.is_plain_data(id, 1)? {
             Some(self.freeze(&Value::Node(id), Purpose::State)?)
         } else {
-            None
+            self.outline(id, depth)?
         };
         let contents = &mut self.state.rare().contents;
         contents.by_node.insert(id.index(), content.clone());
         Ok(content)
     }
 
+    /// Returns the content of a constant that is or holds a function. Since state holds no function, an outline is
+    /// equal only to that of another constant.
+    fn outline(&mut self, id: HeapId, depth: u16) -> Result<Option<Data>, Trap> {
+        let node = self.node(id);
+        let (class, function) = (node.class, FunctionIndex(node.word));
+        let parts = if class == Class::Closure {
+            let is_own =
+                (self.code.details(function)).is_some_and(|it| it.origin == FileOrigin::Script);
+            is_own.then(|| node.slots.iter().cloned().collect())
+        } else {
+            self.parts(id)
+        };
+        let Some(parts) = parts else {
+            return Ok(None);
+        };
+        self.spend(parts.len() as u64)?;
+        let mut captures = vec![Capture::Cell(class as u32)];
+        for part in parts.iter().filter(|it| !it.is_empty()) {
+            captures.push(match self.load(part) {
+                Value::Node(part) => match self.content(part, depth + 1)? {
+                    Some(content) => Capture::Value(content),
+                    None => Capture::Cell(part.index()),
+                },
+                Value::Symbol(_) | Value::BigInt(_) | Value::Host(_) => return Ok(None),
+                scalar => Capture::Value(self.freeze(&scalar, Purpose::State)?),
+            });
+        }
+        Ok(Data::function(function, captures).ok())
+    }
+
     /// Returns whether state could hold a copy of a node, and making the copy runs no script code.
-    fn is_plain_data(&mut self, id: HeapId, depth: u32) -> Result<bool, Trap> {
-        if id.is_marked() || depth > DEPTH_MAX {
+    fn is_plain_data(&mut self, id: HeapId, depth: u16) -> Result<bool, Trap> {
+        // The limit also ends the walk of a cycle.
+        if id.is_marked() || depth > self.limits.value_depth {
             return Ok(false);
         }
+        if matches!(self.node(id).class, Class::Frozen | Class::RegExp) {
+            return Ok(true);
+        }
+        let Some(parts) = self.parts(id) else {
+            return Ok(false);
+        };
+        self.spend(parts.len() as u64)?;
+        for part in parts.iter().filter(|it| !it.is_empty()) {
+            let is_plain = match self.load(part) {
+                Value::Node(part) => self.is_plain_data(part, depth + 1)?,
+                Value::Symbol(_) | Value::BigInt(_) | Value::Host(_) => false,
+                _ => true,
+            };
+            if !is_plain {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the keys and values of a built-in container without accessors.
+    fn parts(&self, id: HeapId) -> Option<Vec<Slot>> {
         let node = self.node(id);
         let inherits = |prototype: Intrinsic| node.prototype == Some(prototype.id());
         let is_built_in = match node.class {
-            Class::Frozen | Class::RegExp => return Ok(true),
             Class::Object => inherits(Intrinsic::ObjectPrototype) || node.prototype.is_none(),
             Class::Array => inherits(Intrinsic::ArrayPrototype),
             Class::Date => inherits(Intrinsic::DatePrototype),
@@ -157,25 +208,12 @@ impl<'p> Machine<'p> {
                 && !attributes.has(Attributes::ACCESSOR)
         };
         if !is_built_in || !node.properties.iter().all(|it| is_data(it.attributes())) {
-            return Ok(false);
+            return None;
         }
         let entries = node.entries().into_iter().flat_map(Entries::iter);
-        let parts: Vec<Slot> = (entries.chain(node.properties.iter()))
+        let parts = (entries.chain(node.properties.iter()))
             .flat_map(|entry| [&entry.key, &entry.value])
-            .chain(node.slots.iter())
-            .cloned()
-            .collect();
-        self.spend(parts.len() as u64)?;
-        for part in parts.iter().filter(|it| !it.is_empty()) {
-            let is_plain = match self.load(part) {
-                Value::Node(part) => self.is_plain_data(part, depth + 1)?,
-                Value::Symbol(_) | Value::BigInt(_) | Value::Host(_) => false,
-                _ => true,
-            };
-            if !is_plain {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+            .chain(node.slots.iter());
+        Some(parts.cloned().collect())
     }
 }
