@@ -169,10 +169,11 @@ def system(context: Context) -> None:
     tests = build_tests(*SYSTEM_TARGETS, with_unit_tests=True)
     agreement = agreement_check(troupe, "tests/model/agreement.md", "tests/lang/45-workflows.md")
     http2 = Check("HTTP/2", ["node", "tests/platform/web/wire/http2.mjs", troupe, installed("tool.sh nginx")])
+    collectors = Check("trace collectors", ["node", "tests/operations/collectors.mjs", troupe])
     sequences = Check("deploy sequences", ["python3", "tests/sequences/sequences.py", "--troupe", troupe, "--count=2"])
     oracle = Check("oracle of the deploy sequences", ["python3", "tests/sequences/test_oracle.py"])
     # These tests spend part of their time waiting, and their nodes tolerate a busy machine.
-    context.run(agreement, sequences, oracle, http2, *in_group(Group.SYSTEM, tests), jobs=CORES * 3 // 2)
+    context.run(agreement, sequences, oracle, http2, collectors, *in_group(Group.SYSTEM, tests), jobs=CORES * 3 // 2)
     context.run_alone(*in_group(Group.SYSTEM_ALONE, tests))
 
 

@@ -92,7 +92,7 @@ pub struct Config {
     /// The maximum round-trip time between two nodes, from 40 to 300 ms. It determines the election timeouts. Nodes
     /// may use different values.
     pub round_trip_ms: u64,
-    /// The OTLP endpoint for traces, such as `http://HOST:4317`, `https://HOST:4318` or `HOST`. If unset,
+    /// The OTLP endpoint for traces, such as `http://HOST:4317`, `https://HOST:4318` or `HOST`, which uses TLS. If unset,
     /// traces are not exported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub otlp: Option<String>,

@@ -7,6 +7,8 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::percent_decode_str;
 use url::Url;
 
+use crate::https_client::{Identity, Trust};
+
 const GRPC_PORT: u16 = 4317;
 const HTTP_PORT: u16 = 4318;
 const TRACES_PATH: &str = "/v1/traces";
@@ -37,7 +39,6 @@ impl Signal {
 }
 
 /// The destination of a signal.
-#[derive(Debug)]
 pub(super) struct Endpoint {
     pub(super) url: Url,
     /// Whether the protocol is HTTP instead of gRPC.
@@ -45,6 +46,7 @@ pub(super) struct Endpoint {
     pub(super) timeout: Duration,
     pub(super) headers: HeaderMap,
     pub(super) is_compressed: bool,
+    pub(super) trust: Trust,
 }
 
 /// Reads an environment variable. OpenTelemetry treats an empty one as unset.
@@ -87,12 +89,14 @@ impl Endpoint {
         } else {
             GRPC_PORT
         };
-        let mut url = parse(&address, default_port)?;
+        let is_insecure = option("INSECURE").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        let mut url = parse(&address, default_port, is_insecure)?;
         let given = url.path().to_owned();
         let base = given
             .strip_suffix(path)
             .or_else(|| given.strip_suffix(TRACES_PATH));
-        let is_http = wants_http.unwrap_or(base.is_some() || url.port() == Some(HTTP_PORT));
+        // The paths of gRPC are fixed, so only an HTTP receiver can be below a path.
+        let is_http = wants_http.unwrap_or(given != "/" || url.port() == Some(HTTP_PORT));
         // OpenTelemetry specifies that no path is appended to the endpoint of one signal.
         let is_complete = setting.is_none() && has_own_endpoint;
         if is_http && !is_complete {
@@ -114,8 +118,31 @@ impl Endpoint {
             timeout,
             headers: parse_headers(&option("HEADERS").unwrap_or_default()),
             is_compressed,
+            trust: read_trust(&option)?,
         }))
     }
+}
+
+/// Reads the files that the variables for certificates name.
+fn read_trust(option: &dyn Fn(&str) -> Option<String>) -> anyhow::Result<Trust> {
+    let read = |name: &str| {
+        let read = |path| {
+            std::fs::read(&path)
+                .with_context(|| format!("cannot read `{path}` from OTEL_EXPORTER_OTLP_{name}"))
+        };
+        option(name).map(read).transpose()
+    };
+    let identity = match (read("CLIENT_CERTIFICATE")?, read("CLIENT_KEY")?) {
+        (Some(certificate), Some(key)) => Some(Identity { certificate, key }),
+        (None, None) => None,
+        _ => bail!(
+            "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY need each other"
+        ),
+    };
+    Ok(Trust {
+        authority: read("CERTIFICATE")?.unwrap_or_default(),
+        identity,
+    })
 }
 
 /// Parses `name=value` pairs, whose values are percent-encoded. Like OpenTelemetry's SDKs, it skips invalid ones.
@@ -130,17 +157,18 @@ fn parse_headers(list: &str) -> HeaderMap {
     list.split(',').filter_map(header).collect()
 }
 
-fn parse(address: &str, default_port: u16) -> anyhow::Result<Url> {
+/// An address without a scheme uses TLS, because its headers may hold a key.
+fn parse(address: &str, default_port: u16, is_insecure: bool) -> anyhow::Result<Url> {
     let is_bare = !address.contains("://");
     let full = if is_bare {
-        format!("http://{address}")
+        format!("{}://{address}", if is_insecure { "http" } else { "https" })
     } else {
         address.to_owned()
     };
     let mut url = Url::parse(&full).context(FORMS)?;
     ensure!(matches!(url.scheme(), "http" | "https"), FORMS);
-    // `Url` drops an explicit port 80.
-    if is_bare && url.port().is_none() && !address.trim_end_matches('/').ends_with(":80") {
+    // `Url` drops the default port of its scheme, and an unknown scheme has none.
+    if is_bare && Url::parse(&format!("otlp://{address}"))?.port().is_none() {
         url.set_port(Some(default_port)).ok().context(FORMS)?;
     }
     Ok(url)
@@ -175,14 +203,15 @@ mod tests {
     #[test]
     fn the_setting_selects_port_and_protocol() {
         for (setting, expected) in [
-            ("jaeger", "http://jaeger:4317/"),
-            ("jaeger:14317", "http://jaeger:14317/"),
-            ("10.0.0.7:80", "http://10.0.0.7/"),
-            ("[::1]", "http://[::1]:4317/"),
+            ("jaeger", "https://jaeger:4317/"),
+            ("jaeger:14317", "https://jaeger:14317/"),
+            ("10.0.0.7:80", "https://10.0.0.7:80/"),
+            ("api.honeycomb.io:443", "https://api.honeycomb.io/"),
+            ("[::1]", "https://[::1]:4317/"),
             ("http://jaeger:4317", "http://jaeger:4317/"),
             ("http://gateway", "http://gateway/"),
             ("https://traces.example", "https://traces.example/"),
-            ("jaeger:4318", "POST http://jaeger:4318/v1/traces"),
+            ("jaeger:4318", "POST https://jaeger:4318/v1/traces"),
             (
                 "https://a.example/v1/traces",
                 "POST https://a.example/v1/traces",
@@ -196,13 +225,20 @@ mod tests {
     fn the_standard_variables_apply() {
         for (variables, expected) in [
             ("", "off"),
-            ("ENDPOINT=a", "http://a:4317/"),
-            ("ENDPOINT=a TRACES_ENDPOINT=b", "http://b:4317/"),
+            ("ENDPOINT=a INSECURE=true", "http://a:4317/"),
+            ("ENDPOINT=a:80 TRACES_INSECURE=TRUE", "http://a/"),
+            ("ENDPOINT=https://a INSECURE=true", "https://a/"),
+            (
+                "ENDPOINT=https://cloud.langfuse.com/api/public/otel",
+                "POST https://cloud.langfuse.com/api/public/otel/v1/traces",
+            ),
+            ("ENDPOINT=a", "https://a:4317/"),
+            ("ENDPOINT=a TRACES_ENDPOINT=b", "https://b:4317/"),
             ("ENDPOINT=a SDK_DISABLED=TRUE", "off"),
             ("ENDPOINT=a TRACES_EXPORTER=none", "off"),
             (
                 "ENDPOINT=a PROTOCOL=http/protobuf",
-                "POST http://a:4318/v1/traces",
+                "POST https://a:4318/v1/traces",
             ),
             (
                 "ENDPOINT=http://a/x/ PROTOCOL=http/protobuf",
@@ -214,19 +250,22 @@ mod tests {
             ),
             (
                 "ENDPOINT=a:4318 PROTOCOL=http/protobuf TRACES_PROTOCOL=grpc",
-                "http://a:4318/",
+                "https://a:4318/",
             ),
         ] {
             assert_eq!(resolve(None, variables), expected, "{variables}");
         }
         assert!(resolve(None, "ENDPOINT=a PROTOCOL=udp").contains("unknown OTLP protocol"));
+        assert!(
+            resolve(None, "ENDPOINT=a CERTIFICATE=/missing").contains("cannot read `/missing`")
+        );
     }
 
     #[test]
     fn logs_follow_traces_unless_they_have_their_own_endpoint() {
         for (setting, variables, expected) in [
-            ("a", "TRACES_EXPORTER=none", "http://a:4317/"),
-            ("a:4318", "", "POST http://a:4318/v1/logs"),
+            ("a", "TRACES_EXPORTER=none", "https://a:4317/"),
+            ("a:4318", "", "POST https://a:4318/v1/logs"),
             ("http://a/x/v1/traces", "", "POST http://a/x/v1/logs"),
             (
                 "a",

@@ -22,6 +22,7 @@ use tonic_prost::ProstCodec;
 use tonic_types::StatusExt as _;
 
 use super::endpoint::Endpoint;
+use crate::https_client::{Identity, Trust, https_agent};
 
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 
@@ -119,13 +120,15 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(endpoint: Endpoint) -> anyhow::Result<Self> {
+        let trust = &endpoint.trust;
         let transport = if endpoint.is_http {
-            Transport::Http(crate::https_client::https_agent(endpoint.timeout, &[]))
+            let identity = trust.identity.as_ref().map(Identity::parse).transpose()?;
+            Transport::Http(https_agent(endpoint.timeout, &trust.authority, identity))
         } else {
             let mut channel =
                 Channel::from_shared(endpoint.url.to_string())?.user_agent(USER_AGENT)?;
             if endpoint.url.scheme() == "https" {
-                channel = channel.tls_config(ClientTlsConfig::new().with_native_roots())?;
+                channel = channel.tls_config(grpc_tls(trust))?;
             }
             Transport::Grpc(channel.connect_timeout(endpoint.timeout).connect_lazy())
         };
@@ -202,6 +205,19 @@ impl Client {
         } else {
             Err(Failure::of_http(head.status.as_u16(), &head.headers))
         }
+    }
+}
+
+fn grpc_tls(trust: &Trust) -> ClientTlsConfig {
+    let authority = tonic::transport::Certificate::from_pem(&trust.authority);
+    let tls = ClientTlsConfig::new()
+        .with_native_roots()
+        .ca_certificate(authority);
+    match &trust.identity {
+        Some(Identity { certificate, key }) => {
+            tls.identity(tonic::transport::Identity::from_pem(certificate, key))
+        }
+        None => tls,
     }
 }
 

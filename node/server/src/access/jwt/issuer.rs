@@ -137,7 +137,11 @@ impl IssuerClient {
     pub(super) fn new(directory: &Path) -> IssuerClient {
         let authority = secrets::authority(directory);
         let authority = authority.and_then(|path| text_file::read_pem(&path).ok());
-        IssuerClient(https_agent(FETCH_TIMEOUT, &authority.unwrap_or_default()))
+        IssuerClient(https_agent(
+            FETCH_TIMEOUT,
+            &authority.unwrap_or_default(),
+            None,
+        ))
     }
 
     pub(super) fn get(&self, url: &str) -> anyhow::Result<Response<ureq::Body>> {
