@@ -315,6 +315,8 @@ pub struct Remarks {
     pub needs_operator: Option<Failure>,
     /// The errors of the steps that are being retried, if the turn has changed them.
     pub retrying: Option<Vec<Failure>>,
+    /// The hosts that the turn has written to, although the manifest does not declare them.
+    pub undeclared_hosts: Vec<String>,
     /// Whether no wait of a command tree accepts the message, which becomes a dead letter.
     pub is_unaccepted: bool,
     /// Whether the run waits in `upgrade()`.

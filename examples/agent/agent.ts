@@ -34,7 +34,7 @@ export const Agent = workflow(class {
     ];
 
     for (let round = 0; round < MAX_ROUNDS; round++) {
-      const message = await step("model", () => model.complete({ messages, tools: definitions }), { repeat: true });
+      const message = await step("model", () => model.complete({ messages, tools: definitions }));
       messages.push(message);
       publish({ type: "message", text: message.content });
       if (!message.tool_calls) return message.content;
@@ -69,7 +69,7 @@ export const Agent = workflow(class {
 
 async function runTool(request: ToolCall["function"]): Promise<string> {
   try {
-    return JSON.stringify(await step("tool", () => tools.run(request), { repeat: true }));
+    return JSON.stringify(await step("tool", () => tools.run(request)));
   } catch (error) {
     // The model can correct a bad request.
     if (error instanceof Error && "status" in error && error.status === 400) return `Error: ${error.message}`;

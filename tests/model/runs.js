@@ -14,3 +14,10 @@ export async function run(Workflow, input, answers, duration = "2h") {
   await worker.advance(duration);
   return { worker, requests };
 }
+
+/** Lets a step's function run again although it has changed older data. */
+export async function allowChanges(worker) {
+  expect(worker.error.message).toContain("would repeat its change");
+  await worker.resume({ resend: true });
+  await worker.advance("1h");
+}

@@ -9,9 +9,8 @@ async function post(path, body = {}, headers = {}) {
   return response.json();
 }
 
-export const Loop = workflow(async options => {
-  const pay = n => step("pay", () => bank.pay(n), options);
-  for (const n of [1, 2]) await pay(n);
+export const Loop = workflow(async () => {
+  for (const n of [1, 2]) await step("pay", () => bank.pay(n));
 });
 
 export const Batch = workflow(() => forEach([1, 2, 3], n => step("pay", () => bank.pay(n)), { concurrency: 2 }));
@@ -51,14 +50,15 @@ export const Trip = workflow(ending => saga(async () => {
   await saga(() => step("hotel", () => bank.hotel(), { undo: booking => bank.cancel(booking) }));
   await step("flight", () => bank.flight(), { undo: booking => bank.cancel(booking) });
   if (ending === "refusal") throw new Error("wrapped", { cause: new FinalError("no visa") });
-  if (ending === "bug") throw new Error("a mistake");
+  if (ending === "bug") ending.missing.field();
   await sleep("1h");
 }));
 
 export const Handlers = actor(class {
   async late() {
     await bank.pay(1);
-    throw new Error("after a request");
+    // @ts-expect-error: the bug is the subject of the test.
+    this.missing.field();
   }
   ping() { return "pong"; }
 }, { concurrent: ["ping"] });

@@ -1,21 +1,14 @@
 // The five rules of steps and the kinds of error, as `docs/start/model.md` states them.
 
 import { record, serve } from "./mocks.js";
-import { SILENT, paths } from "./runs.js";
+import { SILENT, allowChanges, paths } from "./runs.js";
 import {
   Amended, Bare, Batch, Bundle, Careless, Changing, Handlers, Impatient, Invoice, Loop, Payroll, Rate, Together, Trip, Unauthorized, Wallet,
 } from "./steps.js";
 
 describe("a step runs once", () => {
-  test("a second use of its name suspends the run before it sends", async () => {
-    const loop = new Loop({ input: {} });
-    const calls = await record(loop, "Bank");
-    expect([loop.status, loop.error.code, calls]).toEqual(["suspended", "E0363", ["pay 1"]]);
-    expect(loop.failures).toHaveLength(1);
-  });
-
-  test("`repeat` and the items of `forEach` run it again", async () => {
-    expect(await record(new Loop({ input: { repeat: true } }), "Bank")).toEqual(["pay 1", "pay 2"]);
+  test("for each call, in a loop and in `forEach`", async () => {
+    expect(await record(new Loop(), "Bank")).toEqual(["pay 1", "pay 2"]);
     expect(await record(new Batch(), "Bank")).toEqual(["pay 1", "pay 2", "pay 3"]);
   });
 
@@ -60,7 +53,8 @@ describe("a retry repeats only what is unsettled", () => {
     const changing = new Changing();
     const requests = await serve(changing, () => SILENT);
     await changing.advance("1m");
-    expect([changing.error.code, requests.length, changing.failures.length]).toEqual(["E0364", 1, 1]);
+    await allowChanges(changing);
+    expect([changing.error.code, requests.length]).toEqual(["E0364", 1]);
     expect(changing.error.message).toContain(`key ${requests[0].key}`);
   });
 });
@@ -75,13 +69,11 @@ describe("transient failures are retried", () => {
     expect(bare.result).toBe(200);
   });
 
-  test("until the run is suspended, and a resume continues at that request", async () => {
+  test("until the step's attempts are used up, and it throws", async () => {
     const invoice = new Invoice({ input: { retry: { attempts: 3 } } });
-    const requests = await serve(invoice, (_, count) => (count >= 2 && count <= 4 ? 429 : 200));
+    const requests = await serve(invoice, (_, count) => (count >= 2 ? 429 : 200));
     await invoice.advance("30d");
-    expect([invoice.error.code, requests.length, invoice.failures.length]).toEqual(["E0361", 4, 1]);
-    await invoice.resume();
-    expect([invoice.status, paths(requests).slice(4)]).toEqual(["completed", ["invoices"]]);
+    expect([invoice.status, invoice.error.message, requests.length]).toEqual(["failed", "Error: invoices: 429", 4]);
   });
 
   test("also if the script stumbles over the error's body", async () => {
@@ -278,7 +270,7 @@ describe("a cancellation", () => {
 
   test.each([["a refusal", Together, "failed"], ["a timeout", Impatient, "waiting"]])("by %s ends the retries of a library", async (_, Worker, status) => {
     const worker = new Worker({ input: { delay: 100 } });
-    const requests = await serve(worker, ({ url }) => (url.endsWith("deposits") ? 402 : url.endsWith("charges") ? undefined : 200));
+    const requests = await serve(worker, ({ url }) => (url.endsWith("deposits") ? 422 : url.endsWith("charges") ? undefined : 200));
     await worker.advance(2700);
     await worker.reply("Http", { status: 200, body: "{}" });
     await worker.advance("10s");
@@ -288,7 +280,7 @@ describe("a cancellation", () => {
 
   test("settles a write that it has withdrawn with the same key, before its undo", async () => {
     const worker = new Together({ input: { delay: 0 } });
-    const requests = await serve(worker, ({ path }) => (path === "deposits" ? 402 : path === "charges" ? SILENT : 200));
+    const requests = await serve(worker, ({ path }) => (path === "deposits" ? 422 : path === "charges" ? SILENT : 200));
     await worker.advance(2700);
     await worker.reply("Http", { status: 200, body: "{}" });
     const charges = worker.emitted.filter(({ message }) => message?.url?.endsWith("charges"));
@@ -306,10 +298,11 @@ describe("a cancellation", () => {
 });
 
 test.each([false, true])("a resume repeats a request that was not authorized (in a step: %s)", async input => {
-  const [run, statuses] = [new Unauthorized({ input }), [401, 401, 200]];
-  await run.answer("Http", () => ({ status: statuses.shift() }));
+  const [run, statuses] = [new Unauthorized({ input }), [401]];
+  await run.answer("Http", () => ({ status: statuses[0] }));
   await run.resume();
-  expect([run.status, statuses]).toEqual(["suspended", [200]]);
+  expect(run.status).toBe("suspended");
+  statuses[0] = 200;
   await run.resume();
   expect(run.result).toBe(200);
 });

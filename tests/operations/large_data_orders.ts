@@ -35,5 +35,5 @@ export const Chat = workflow(({ url, prompt }: { url: string; prompt: string }):
     let text = "";
     for await (const part of response.body!) text += new TextDecoder().decode(part);
     return text.split("data:").length - 1;
-  }),
+  }, { idempotent: true }),
 );

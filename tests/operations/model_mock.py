@@ -69,5 +69,6 @@ class ModelMock:
         project = testbed.directory / "project"
         shutil.copytree(tool("packages.sh").parent / "node_modules/openai", project / "node_modules/openai")
         variables = {"OPENAI_BASE_URL": f"http://{self.address}/v1", "OPENAI_API_KEY": key}
-        (project / "troupe.project.json").write_text(json.dumps({"variables": variables}))
+        manifest = {"variables": variables, "hosts": {HOST: {"idempotent": True}}}
+        (project / "troupe.project.json").write_text(json.dumps(manifest))
         return Path(shutil.copy(script, project))

@@ -9,7 +9,7 @@ export const Order = workflow(class {
     await until(() => this.isReleased);
     if (delay) await sleep(delay);
     const charge = async () => (await fetch(`${ledger}/${id}`, { method: "POST", timeout })).text();
-    return step("charge", charge, { retry: false });
+    return step("charge", charge, { retry: false, idempotent: true });
   }
 
   release() { this.isReleased = true; }

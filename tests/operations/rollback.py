@@ -2,7 +2,7 @@
 """Holds an upgrade of three nodes, returns to the last release, then upgrades again and finalizes, all under load.
 
 The commands are those of docs/operate/upgrade.md. Replicas of both releases must have equal states, every transfer
-and payment must happen exactly once, and the old release must run the workflows and actors that were deployed during
+and payment must happen exactly once, and the old release must run the workflows that were started during
 the hold, and restore a backup from it. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool or the release is
 not available.
 """
@@ -19,7 +19,7 @@ from steps import Backup, await_redundancy, back_up, check_logs, groups, restore
 from testbed import HOST, ROOT, Cluster, Failure, Server, Testbed, main, run, until
 from transfers import Transfers
 from upgrade import read_options, released_binary
-from upgrade_orders import WORKERS, WORKFLOWS, Bank, Orders
+from upgrade_orders import WORKERS, Bank, Orders
 
 HELD_VERSION = 7
 HELD_WORKERS = Path(__file__).with_name("rollback_held.js")
@@ -42,7 +42,7 @@ class Drill:
         self.old, self.new, bank = old.resolve(), new.resolve(), Bank()
         self.cluster = Cluster(testbed, old, {"groups": GROUPS, "http_allow": [bank.address]}, {})
         self.transfers, self.orders = Transfers(self.cluster, RATE), Orders(self.cluster, bank)
-        self.revision = 0
+        self.holds = 0
         self.open_sales: list[str] = []
 
     def run(self, command: str) -> str:
@@ -87,11 +87,6 @@ class Drill:
         with self.transfers.lock:
             until("the replicas to reach the same log index", sample)
 
-    def write(self, name: str, text: str) -> Path:
-        path = self.cluster.testbed.directory / name
-        path.write_text(text)
-        return path
-
     def operate_held(self) -> None:
         """Does a held cluster's daily work, with the features of the last release."""
         cluster = self.cluster
@@ -101,15 +96,11 @@ class Drill:
                 raise Failure(f"`{command}` does not show the hold")
         if FINALIZE not in cluster.command("doctor", "--url", f"https://{HOST}:{cluster.nodes[0].port}"):
             raise Failure("`troupe doctor` does not show the hold")
-        self.revision += 1
-        revised = WORKFLOWS.read_text().replace("REVISION = 0", f"REVISION = {self.revision}")
-        workflows = self.write(WORKFLOWS.name, revised)
-        cluster.command("deploy", workflows)
+        self.holds += 1
+        # The old release could not run a newly compiled program.
+        self.expect_refusal("finalize", "deploy", HELD_WORKERS)
         self.orders.trade()
-        # The old release must be able to apply the plan and its verdicts.
-        cluster.command("deploy", "--migrate", workflows)
-        cluster.command("deploy", HELD_WORKERS)
-        self.start_sale(f"held-{self.revision}")
+        self.start_sale(f"held-{self.holds}")
         self.compare_replicas()
 
     def start_sale(self, key: str) -> None:
@@ -175,6 +166,7 @@ def roll_back(testbed: Testbed, options: argparse.Namespace) -> None:
         first, second, third = cluster.nodes
         transfers.start()
         settle(cluster, GROUPS)
+        cluster.command("deploy", HELD_WORKERS)
         drill.orders.trade()
 
         cluster.troupe = drill.new
@@ -195,7 +187,7 @@ def roll_back(testbed: Testbed, options: argparse.Namespace) -> None:
         drill.expect_version(HELD_VERSION)
         drill.start_sale("returned")
         drill.finish_sales()
-        print("the old release has continued and started workflows that were deployed during the hold")
+        print("the old release has continued the workflows that were started during the hold")
         print(cluster.command("verify", *WORKERS, "Sale", "Till").strip())
 
         finalize(drill)

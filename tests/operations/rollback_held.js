@@ -1,4 +1,4 @@
-// The workers that rollback.py first deploys during the hold. The old release must run them after the return.
+// The workers whose runs rollback.py starts during the hold. The old release must run them after the return.
 import { actor, remote, step, until, workflow } from "troupe";
 
 export const Till = actor(class {

@@ -26,7 +26,7 @@ export const Shelf = actor(class {
 });
 
 export const Delivery = workflow(async ({ url, order }: Input): Promise<number> => {
-  await race([() => step("ship", () => post(`${url}/ship`, order)), () => sleep("1h")]);
+  await race([() => step("ship", () => post(`${url}/ship`, order), { idempotent: true }), () => sleep("1h")]);
   return Math.random();
 });
 
@@ -37,7 +37,7 @@ export const Purchase = workflow(class {
   async run({ url, order }: Input): Promise<string> {
     try {
       await saga(async () => {
-        await step("charge", () => post(`${url}/charge`, order), { undo: () => post(`${url}/refund`, order) });
+        await step("charge", () => post(`${url}/charge`, order), { undo: () => post(`${url}/refund`, order), idempotent: true });
         await Promise.race([sleep(200), sleep(20)]);
         await until(() => this.isShipped);
         emit(await remote(Shelf, `shelf-${order % 3}`).reserve(order));

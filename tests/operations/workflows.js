@@ -9,7 +9,7 @@ export const Archive = actor(class {
 
 export const Payment = workflow(async ({ url }) => {
   const pay = async () => (await fetch(url, { method: "POST", body: "{}" })).status;
-  return step("pay", pay, { timeout: "10s", retry: { attempts: 20 } });
+  return step("pay", pay, { idempotent: true, timeout: "10s", retry: { attempts: 20 } });
 }, { retention: "1m" });
 
 // A timer, a child that makes an HTTP call, a wait that times out, and output.

@@ -117,14 +117,22 @@ function* uniqueNonces(trace, scenario) {
   }
 }
 
+/** @type {(trace: Trace) => boolean} Whether a payment was performed, and all answers to it were lost. */
+function hasUnknownEffect({ effects, requests }) {
+  return effects.some(({ intent }) => requests.filter(it => it.intent === intent).every(({ fault }) => fault === "lost"));
+}
+
 /** @type {Check} A run that hangs or fails for no reason would satisfy all other checks. */
-function* progress(trace, { ending, layout }) {
+function* progress(trace, { ending, layout, order }) {
   if (trace.status === "waiting") yield "the run neither ends nor is suspended";
   if (trace.status === "cancelled" && ending !== "cancel") yield "the run has cancelled itself";
   // Outside steps, nothing retries after the client's own deadline. Like the timeout of a wait, it counts as a refusal.
   const isOwnDeadline = layout === "outside" && /^(Abort|Timeout)Error/.test(trace.error?.message);
   const hasRefusal = isOwnDeadline || trace.intents.some(intent => wasRefused(trace, intent));
-  if (trace.status === "failed" && !hasRefusal) yield "the run failed without a refusal";
+  // A step throws once the attempts that its author has allowed were all turned away. A step beside it may still be in doubt.
+  const isInDoubt = order === "sequential" && hasUnknownEffect(trace);
+  const isUsedUp = ending.endsWith("resume") && trace.requests.some(({ fault }) => fault !== "ok") && !isInDoubt;
+  if (trace.status === "failed" && !hasRefusal && !isUsedUp) yield "the run failed without a refusal";
 }
 
 const INVARIANTS = {

@@ -32,10 +32,8 @@ def retries_check(name: str, troupe: Path, *options: str) -> Check:
 
 
 def habits_check(troupe: Path) -> Check:
-    """Exit code 1 means that the test has run, and has found a wrong program."""
-    script = 'node tests/retries/habits/run.mjs "$1" --runs=100 --sdk-runs=10; [ $? = 1 ]'
-    name = "known_fault_programs_under_faults_differ_from_node"
-    return Check(name, ["sh", "-c", script, "sh", troupe], proof=r"sdk programs from seed 1: [1-9]\d* right")
+    command: list[str | Path] = ["node", "tests/retries/habits/run.mjs", troupe, "--runs=100", "--sdk-runs=10"]
+    return Check("programs under faults", command, proof=r"sdk programs from seed 1: [1-9]\d* right")
 
 
 def model_checks(troupe: Path) -> list[Check]:
@@ -169,7 +167,7 @@ def system(context: Context) -> None:
     tests = build_tests(*SYSTEM_TARGETS, with_unit_tests=True)
     agreement = agreement_check(troupe, "tests/model/agreement.md", "tests/lang/45-workflows.md")
     http2 = Check("HTTP/2", ["node", "tests/platform/web/wire/http2.mjs", troupe, installed("tool.sh nginx")])
-    collectors = Check("trace collectors", ["node", "tests/operations/collectors.mjs", troupe])
+    collectors = Check("trace collectors", ["node", "tests/operations/collectors.test.mjs", troupe])
     sequences = Check("deploy sequences", ["python3", "tests/sequences/sequences.py", "--troupe", troupe, "--count=2"])
     oracle = Check("oracle of the deploy sequences", ["python3", "tests/sequences/test_oracle.py"])
     # These tests spend part of their time waiting, and their nodes tolerate a busy machine.

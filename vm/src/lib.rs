@@ -55,8 +55,8 @@ pub use js::time_zones;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
 pub use protocol::reserved;
 pub use protocol::{
-    BackingOffCall, CallContext, Cause, ErrorOrigin, FailedMessage, HandlerFailure, KeyOrigin,
-    KeySalt, Renewal,
+    BackingOffCall, CallContext, Cause, ErrorOrigin, FailedMessage, HandlerFailure, HeldReply,
+    KeyOrigin, KeySalt, Renewal,
 };
 pub use snapshot::SnapshotError;
 pub use turn::{

@@ -175,3 +175,47 @@ fn a_getter_in_its_file_cannot_change_the_rules_of_a_reactive_function() {
         getter
     ]));
 }
+
+/// Each script pays `FIRST`, waits, and pays `REST`.
+#[test]
+fn the_past_of_a_run_includes_its_branches_descendants_and_rounds() {
+    let order = |first: &str| {
+        format!(
+            "export const Order = act(() => sequence(() => [{first}, waitFor(m => m.shipped), send(Bank, REST)]));"
+        )
+    };
+    let daemon = |round: &str| {
+        format!(
+            "export const Order = act(() => whileLoop(() => sequence(() => [{round}])), {{ daemon: true }});"
+        )
+    };
+    let child = "spawn(Child, {}, { result: () => noop() })";
+    let scripts = [
+        "export const Order = act(() => sequence(() => [
+            call(Bank, FIRST, { as: 'deposit' }), waitFor(m => m.shipped), call(Bank, REST, { as: 'rest' })]));".to_owned(),
+        order("waitFor(m => m.go, m => whenState(readState(m, m => m.vip), send(Bank, FIRST), send(Bank, REST)))")
+            .replace("send(Bank, REST)]", "send(Bank, 0)]"),
+        "import { service, workflow } from 'troupe'; const Child = workflow(() => service('Bank').pay(FIRST));".to_owned() + &order(child),
+        "const Inner = act(() => send(Bank, FIRST)); const Child = act(() => spawn(Inner));".to_owned() + &order(child),
+        "const Child = act(() => withState(() => FIRST, due => send(Bank, due)));".to_owned() + &order(child),
+        daemon("withState(() => FIRST, due => send(Bank, due)), waitFor(m => m.shipped), send(Bank, REST)"),
+        daemon("waitFor(m => m.go), whileLoop(() => waitFor(m => m.shipped, () => send(Bank, FIRST)))"),
+        "const Order = act((self, { outbox }) => sequence(() => [send(outbox, FIRST), waitFor(m => m.shipped), send(outbox, REST)]));
+         export const Parent = act(() => spawn(Order));".to_owned(),
+    ];
+    for script in scripts {
+        let [old, same, swapped] = [
+            ("30", "70", ""),
+            ("30", "70", "const unused = 1;"),
+            ("70", "30", ""),
+        ]
+        .map(|(first, rest, other)| {
+            compile(&(script.replace("FIRST", first).replace("REST", rest) + other))
+        });
+        let moves = |new: &Program| {
+            let plan = Plan::new(&old, new, "Order", AcceptedRisks::default()).unwrap();
+            plan.waits(&old, new).iter().all(|(_, to)| to.is_ok())
+        };
+        assert!(moves(&same) && !moves(&swapped), "{script}");
+    }
+}

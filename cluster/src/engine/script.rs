@@ -411,10 +411,12 @@ fn add_note(ran: &mut TurnResult, note: vm::Note) {
             remarks.failed_handlers.push((error, failed.message));
         }
         vm::Note::NeedsOperator(error) => {
-            let error = remarks.needs_operator.insert(failure(&error));
-            truncate_message(&mut error.message);
+            let stop = remarks.needs_operator.insert(failure(&error));
+            truncate_message(&mut stop.message);
+            stop.value = undeclared_host(&error);
         }
         vm::Note::Retrying(errors) => remarks.retrying = Some(errors.iter().map(failure).collect()),
+        vm::Note::UndeclaredHost(host) => remarks.undeclared_hosts.push(host),
         vm::Note::AtUpgrade => remarks.is_at_upgrade = true,
         vm::Note::Suspended | vm::Note::Ignored => {}
     }
@@ -531,6 +533,16 @@ fn end(outcome: vm::Outcome, is_bug: bool) -> End {
         vm::Outcome::KilledSelf => End::KilledSelf,
         vm::Outcome::Deferred => End::Deferred,
     }
+}
+
+/// Returns the value by which a deploy that declares a host finds the runs that have stopped for it.
+fn undeclared_host(error: &vm::ScriptError) -> Option<Box<str>> {
+    const NAME: &str = "undeclaredHost";
+    let host = match error.value.as_ref()? {
+        vm::Data::Error(error) => error.properties().get(&NAME.into()),
+        value => value.property(NAME),
+    };
+    Some(format!("{{\"{NAME}\":{}}}", host?.to_json()).into())
 }
 
 fn thrown(error: vm::ScriptError) -> Thrown {

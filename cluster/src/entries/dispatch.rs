@@ -349,8 +349,8 @@ impl ServiceError {
     #[must_use]
     pub fn unrepeatable(service: &Address) -> ServiceError {
         let message = format!(
-            "the request to {service} may have been delivered, and is not sent again because its step has \
-             `idempotent: false`"
+            "the request to {service} may have been delivered, and is not sent again because a repetition is \
+             not known to be safe"
         );
         ServiceError::new(codes::OUTCOME_UNKNOWN, message, false)
     }

@@ -62,7 +62,7 @@ pub fn kind(reader: &dyn StateRead, message: &MessageRecord) -> Result<String, Q
 }
 
 /// Returns the `type` field of a body, if it is a string.
-fn type_of(body: &Body) -> Option<String> {
+pub(super) fn type_of(body: &Body) -> Option<String> {
     let body = body.data().ok()?;
     let named = body.property("type")?.as_text()?.to_string_lossy();
     let letters = named

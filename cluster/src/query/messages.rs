@@ -6,11 +6,15 @@ use transport::MessageId;
 use vm::StepKey;
 
 use super::instances::history;
+use super::kinds::type_of;
 use super::receipts;
 use crate::keys::{self, QueryError, decode};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::Body;
-use crate::record::{MessageFate, MessageRecord, ReplyRecord, StoredMessage, TurnInput};
+use crate::record::{
+    Fact, HistoryRecord, MessageFate, MessageRecord, ReplyRecord, StoredMessage, TurnInput,
+    TurnOutcome,
+};
 use crate::store::{StateRead, prefix_end, successor};
 
 /// Returns this shard's record of a message.
@@ -70,6 +74,26 @@ pub fn story(
     Ok(records)
 }
 
+/// A method that throws keeps its changes, so its turn is taken although its message has failed.
+fn outcome_for_message(turn: &HistoryRecord) -> TurnOutcome {
+    let failure = turn
+        .details
+        .facts
+        .iter()
+        .find_map(|fact| match (fact, &turn.input) {
+            (Fact::HandlerFailed(failed), TurnInput::Message { body, .. })
+                if failed.is_dead_letter && type_of(body).as_ref() == Some(&failed.handler) =>
+            {
+                Some(&failed.error)
+            }
+            _ => None,
+        });
+    match (&turn.outcome, failure) {
+        (TurnOutcome::Waiting, Some(failure)) => TurnOutcome::Failed(failure.clone()),
+        (outcome, _) => outcome.clone(),
+    }
+}
+
 /// Expands a stored message reference from history. Returns `None` if the step was pruned or `is_wanted` rejects it.
 fn complete(
     reader: &dyn StateRead,
@@ -86,6 +110,7 @@ fn complete(
     else {
         return Ok(None);
     };
+    let outcome = outcome_for_message(&turn);
     let from = match turn.input {
         TurnInput::Message { from, .. }
         | TurnInput::Reply { from, .. }
@@ -108,7 +133,7 @@ fn complete(
         fate: MessageFate::Applied {
             run: turn.run,
             step,
-            outcome: turn.outcome,
+            outcome,
         },
     }))
 }

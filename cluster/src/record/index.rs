@@ -26,10 +26,12 @@ pub enum ProblemKind {
     Deadlocked = 70,
     /// A label is invalid, or the `labels` function has thrown.
     BadLabel = 71,
+    /// The run has written to a host that its manifest does not declare. The code is the host.
+    UndeclaredHost = 72,
 }
 
 impl ProblemKind {
-    const ALL: [ProblemKind; 8] = [
+    const ALL: [ProblemKind; 9] = [
         Self::BackingOff,
         Self::Failed,
         Self::Suspended,
@@ -38,6 +40,7 @@ impl ProblemKind {
         Self::Retrying,
         Self::Deadlocked,
         Self::BadLabel,
+        Self::UndeclaredHost,
     ];
 
     /// Returns the kind of problem that every instance with this status has.
@@ -60,6 +63,7 @@ impl ProblemKind {
             Self::Retrying => "retrying",
             Self::Deadlocked => "deadlocked",
             Self::BadLabel => "bad-label",
+            Self::UndeclaredHost => "undeclared-host",
         }
     }
 }

@@ -59,7 +59,7 @@ pub use filter::{InstanceFilter, InstanceOrder};
 pub use health::{FailingSubscription, Readiness};
 pub use instances::overview::{
     ActivityMinute, ActivityPage, EndedWait, ProblemGroup, ProblemPage, UnblockRequest,
-    UnblockView, UnsafeWorker,
+    UnblockView, UndeclaredHost, UnsafeWorker,
 };
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HandlerErrorView, HistoryEvent, HistoryPage,

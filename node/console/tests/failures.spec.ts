@@ -112,13 +112,15 @@ test("the overview lists a worker with unsafe rules, also before it has an insta
   let workers: Schemas["UnsafeWorker"][] = [
     { worker: "Archive", file: "archive.js", program: programs[0]?.hash ?? "", message: "a retry can repeat a write" },
   ];
+  const hosts: Schemas["UndeclaredHost"][] = [{ host: "forge.example", worker: "Archive" }];
   await page.route("**/problems", async (route) => {
     const problems = (await (await route.fetch()).json()) as Schemas["ProblemPage"];
-    await route.fulfill({ json: { ...problems, unsafe_workers: workers } });
+    await route.fulfill({ json: { ...problems, unsafe_workers: workers, undeclared_hosts: hosts } });
   });
 
   await page.goto(`/console/ns/${ns.namespace}`);
   await expect(notice).toContainText("a retry can repeat a write");
+  await expect(page.getByRole("note", { name: "Undeclared hosts" })).toContainText('"forge.example": { "idempotent"');
   await expect(notice.getByRole("link", { name: "Archive" })).toHaveAttribute("href", /deploys\/workers\/Archive$/);
   await expectAccessible(page);
   workers = [];

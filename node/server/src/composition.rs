@@ -35,7 +35,7 @@ use crate::administration::{balance_quotas, maintain_member};
 use crate::backups::{ScheduledBackups, run_backups};
 use crate::config::{Config, EMBEDDED};
 use crate::data_directory::{lock, subdirectory};
-use crate::deployment::{collect_programs, complete_rollouts};
+use crate::deployment::{collect_programs, complete_rollouts, continue_declared_writes};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
 use crate::http::{
     Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState, Trust,
@@ -67,7 +67,7 @@ pub struct Node {
     groups: Groups,
     server: Server,
     /// The background tasks, which end with the node.
-    tasks: [JoinHandle<()>; 10],
+    tasks: [JoinHandle<()>; 11],
     sink: Option<Arc<OtlpSink>>,
     console: Option<Arc<ConsoleExport>>,
     leaving: watch::Sender<bool>,
@@ -126,18 +126,18 @@ impl Node {
         let gateway = Arc::new(gateway);
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
-        let hiding = crate::readable_secrets::follow(groups.system());
         let components = Components::new(&gateway);
         served.get_or_init(|| components.clone());
         Ok(Node {
             tasks: [
                 bus_gateway,
-                hiding,
+                crate::readable_secrets::follow(groups.system()),
                 serve_subscriptions(&gateway, &egress, statuses),
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),
                 collect_programs(&components.deployment),
                 complete_rollouts(&components.deployment),
+                continue_declared_writes(&gateway),
                 maintain_member(&components.administration, config),
                 run_backups(backups, &gateway),
                 crate::gateway::watch_deadlocks(&gateway),
@@ -377,7 +377,10 @@ fn client(
 ) -> OutgoingClient {
     let public_url = config.public_url.clone();
     let public_url = public_url.unwrap_or_else(|| advertised(config, http));
-    OutgoingClient::new(Arc::clone(egress), public_url).with_response_pool(bodies.responses.clone())
+    let is_trusting = matches!(trust(config), Trust::LocalClients { .. });
+    OutgoingClient::new(Arc::clone(egress), public_url)
+        .with_response_pool(bodies.responses.clone())
+        .with_trusting_port(is_trusting.then_some(http.port()))
 }
 
 fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConfig> {

@@ -49,14 +49,13 @@ pub(super) const COMMANDS: [&str; 41] = [
 ];
 
 /// The names that scripts must import. They are not global, so each import is a placeholder of its own.
-pub(super) const IMPORTED: [&str; 15] = [
+pub(super) const IMPORTED: [&str; 14] = [
     "actor",
     "allMethodsFinished",
     "currentUser",
     "deleteSelf",
     "emit",
     "instanceKey",
-    "keepChanges",
     "matchesSecret",
     "queryOf",
     "resultOf",

@@ -32,6 +32,7 @@ WITHOUT_OUTPUT = {
     "E0319": "only a node computes labels",
     "E0352": "needs a restart with a second script",
     "E0360": "only a stored program causes it",
+    "E0363": "only a stored program causes it",
     "E0380": "a node searches for deadlocks",
     "E0406": "needs hundreds of nested brackets",
     "E0407": "needs megabytes of source",
@@ -65,7 +66,6 @@ INPUTS = {
     "W0038": {"amount": 1.5, "locale": "de"},
     "W0041": "Order #7",
     "W0043": {"born": 1990},
-    "W0044": [{"id": 1}, {"id": 2}],
     "W0057": {"due": "2000-01-01T00:10:00Z"},
 }
 
@@ -81,7 +81,6 @@ MESSAGES = {
     "W0019": '["lamp","desk"]',
     "W0035": '{"cents":900}',
     "W0049": '{"type":"add","args":[7]}',
-    "W0054": '{"type":"post","args":["ann","hello"]}',
     "W0055": '{"type":"withdraw","args":[]}',
 }
 

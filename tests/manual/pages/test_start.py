@@ -18,23 +18,17 @@ FIXTURES = Path(__file__).parent / "fixtures/start"
 FRAGMENTS = {
     "Invite": '"invite"',
     "TopUp": '"top up"',
-    "Rate": '"rate"',
-    "Export": '"export"',
-    "Bill": "++number",
-    "Extract": '"extract"',
+    "Limit": "over the limit",
     "Trip": '"hotel"',
 }
 DECLARATIONS = """
-import { FinalError, actor, remote, saga, service, step, workflow } from "troupe";
+import { actor, remote, saga, service, step, workflow } from "troupe";
 
-const mail = service("Mail"), rates = service("Rates"), hotel = service("Hotel"), airline = service("Airline");
+const mail = service("Mail"), hotel = service("Hotel"), airline = service("Airline");
 const charge = cents => service("Shop").charge(cents);
 const sendReceipt = () => service("Shop").sendReceipt();
-const upload = name => service("Shop").upload(name);
-const bill = number => service("Shop").bill(number);
-const ask = prompt => service("Shop").ask(prompt);
 const guests = ["ann", "bob"], event = { id: "e1", cents: 5 }, order = { cents: 900 };
-const cents = 500, cachedRate = 1.25, prompt = "a question", id = 7, limit = 100;
+const cents = 500, id = 7, limit = 100;
 
 export const Balance = actor(class {
   cents = 0;
@@ -48,13 +42,12 @@ export const Order = workflow(async url => await step("charge", async () => {
   const response = await fetch(url, { method: "POST" });
   if (!response.ok) throw new Error("not charged");
   return await response.json();
-}, { idempotent: false }));
+}));
 """
 
 
 def workflow_of(name: str, body: str) -> str:
-    result = "rate" if name == "Rate" else "this.cents"
-    run = f"async run() {{\nlet number = 0;\n{body}\nreturn {result};\n}}"
+    run = f"async run() {{\n{body}\nreturn this.cents;\n}}"
     return f"export const {name} = workflow(class {{\ncents = 0;\n{run}\n}});\n"
 
 
@@ -63,10 +56,17 @@ def model(page: Page) -> None:
     page.write("order.ts", page.take("export const Order"))
     page.write("subscription.ts", page.take("export const Subscription"))
     bodies = {name: page.take(excerpt) for name, excerpt in FRAGMENTS.items()}
-    bodies["Refusal"], bodies["Bug"] = page.take("over the limit").splitlines()
+    page.write("troupe.project.json", "{" + page.take('"hosts"') + "}")
     page.write("rules.js", DECLARATIONS + "".join(workflow_of(name, body) for name, body in bodies.items()))
     page.run_tests((FIXTURES / "model.js").read_text(), "model.test.js")
     decide_about_requests(page)
+
+
+@covers("docs/reference/requests.md")
+def requests(page: Page) -> None:
+    page.write("troupe.project.json", "{" + page.take('"hosts"') + "}")
+    page.write("payment.js", PAYMENT)
+    page.run_tests((FIXTURES / "requests.js").read_text(), "requests.test.js")
 
 
 class Bank(ThreadingHTTPServer):

@@ -1,5 +1,5 @@
 import {
-  FinalError, actor, deleteSelf, instanceKey, keepChanges, remote, saga, schedule, service, sleep, spawn, step, until, workflow,
+  FinalError, actor, deleteSelf, instanceKey, remote, saga, schedule, service, sleep, spawn, step, until, workflow,
 } from "troupe";
 
 const bank = service("Bank");
@@ -21,7 +21,6 @@ export const Cart = actor(class {
   closeLater() { setTimeout(deleteSelf, 60_000); }
   failAtOnce() { deleteSelf(); throw new FinalError("no"); }
   async failLater() { deleteSelf(); await bank.pay("fee"); throw new FinalError("no"); }
-  refuse() { deleteSelf(); keepChanges(); throw new FinalError("no"); }
   notify() {
     deleteSelf();
     service("Bank", { wait: false }).pay("one-way");

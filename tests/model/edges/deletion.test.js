@@ -34,10 +34,10 @@ test("queued messages pass through several deletions in order", async () => {
   expect([cart.getState().items, shop.deadLetters]).toEqual([[2, 3], []]);
 });
 
-test.each([["failAtOnce", 2], ["failLater", 2], ["refuse", 1]])("after %s, the cart has %s items", async (method, size) => {
+test.each(["failAtOnce", "failLater"])("%s deletes nothing", async method => {
   const { cart } = await open();
   await expect(cart.remote[method]()).rejects.toThrow("no");
-  expect(await cart.remote.add("new")).toBe(size);
+  expect(await cart.remote.add("new")).toBe(2);
 });
 
 test("a cancelled method deletes nothing", async () => {

@@ -35,8 +35,9 @@ const LOCKS = {
 function ship(kind) {
   const lock = LOCKS[kind]();
   return saga(async () => {
-    await step("charge", () => post("charges"), { undo: () => post("refunds") });
-    await step("label", () => lock(() => post("labels")), { undo: () => post("voids") });
+    await step("charge", () => post("charges"), { undo: () => lock(() => post("refunds")) });
+    if (kind === "limiter") await step("label", () => lock(() => post("labels")), { undo: () => post("voids") });
+    else await step("label", () => lock(() => post("labels")));
   });
 }
 

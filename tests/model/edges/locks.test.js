@@ -30,15 +30,16 @@ describe.each(Object.keys(STARTS))("a cancelled %s", type => {
   });
 
   test.each([
-    [{ answer: {} }, ["voids", "refunds"]],
-    [{ fail: "no label exists" }, ["refunds"]],
-  ])("stops if a lock stays taken, and continues after %j", async (decision, undos) => {
+    [{ answer: {} }, 0],
+    [{ fail: "no refund is possible" }, 1],
+  ])("stops if a lock stays taken, and continues after %j", async (decision, failedUndos) => {
     const worker = STARTS[type]("leaking");
     const requests = await cancelDuringLabel(worker);
     expect([worker.status, worker.error.message]).toEqual(["suspended", expect.stringContaining("release that in `finally`")]);
     await worker.resume(decision);
     await worker.advance("1m");
-    expect(paths(requests)).toEqual(["charges", "labels", ...undos]);
+    expect([worker.status === "suspended", paths(requests)]).toEqual([false, ["charges", "labels"]]);
+    expect(worker.unresolved.filter(line => line.includes("no refund is possible"))).toHaveLength(failedUndos);
   });
 });
 

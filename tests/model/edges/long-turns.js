@@ -134,7 +134,7 @@ export const Copy = workflow(count => {
     if (++tries === 1) throw new Error("once");
     return tries;
   };
-  return step("copy", copy, { classify: () => "transient" });
+  return step("copy", copy, { classify: () => "transient", retry: { attempts: 2 } });
 });
 
 export const Billing = actor(class {

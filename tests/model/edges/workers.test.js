@@ -1,7 +1,7 @@
 // Situations in which the runtime must infer what a script intends.
 
 import { serve } from "../mocks.js";
-import { SILENT, effects, endOf, paths, run } from "../runs.js";
+import { SILENT, allowChanges, effects, endOf, paths, run } from "../runs.js";
 import { Extract as Fixed } from "./extract-fixed.js";
 import { Extract } from "./extract.js";
 import {
@@ -86,11 +86,13 @@ describe("no work is lost", () => {
 
   test("without a report if a rerun skips one of several equal writes", async () => {
     const { worker } = await run(Vouchers, [5, 5, 5], [200, SILENT]);
+    await allowChanges(worker);
     expect(worker.unresolved).toEqual([expect.stringContaining("equal writes")]);
   });
 
   test("if another step's refusal cancels a queued task, which a rerun forgets", async () => {
     const { worker } = await run(Queued, undefined, [402]);
+    await allowChanges(worker);
     expect(endOf(worker)).toMatch(/^suspended: E0364 .* another step has cancelled/);
   });
 

@@ -20,8 +20,8 @@ export const Themed = workflow(() => {
   const names = ["ann"];
   return step("flush", async () => {
     await get("theme", soon()).catch(ignore);
-    for (const name of names.splice(0)) await post("mails", { name });
-  }, { retry: { attempts: 2 } });
+    for (const name of names.splice(0)) await post("mails", { name }, soon());
+  });
 });
 
 export const Invitations = workflow(isDrained => {

@@ -1,11 +1,12 @@
 // Functions that do other work when they run again, and steps that only resemble users of a shared queue.
 
-import { SILENT, effects, endOf, paths, run } from "../runs.js";
+import { SILENT, allowChanges, effects, endOf, paths, run } from "../runs.js";
 import { Invitations, Paging, Profiles, Quote, Themed } from "./reruns.js";
 
 describe("a read that has timed out", () => {
   test("is reported if a rerun leaves it out", async () => {
     const { worker } = await run(Profiles, true, [SILENT]);
+    await allowChanges(worker);
     expect(worker.unresolved).toEqual([expect.stringContaining("profiles?name=ann had no answer")]);
   });
 
@@ -15,8 +16,8 @@ describe("a read that has timed out", () => {
   });
 
   test("does not let a rerun leave out the write after it", async () => {
-    const { worker, requests } = await run(Themed, undefined, [SILENT, 429, 429]);
-    await worker.resume();
+    const { worker, requests } = await run(Themed, undefined, [SILENT, SILENT]);
+    await allowChanges(worker);
     expect(endOf(worker)).toMatch(/^suspended: E0364 .* without repeating POST/);
     await worker.resume({ resend: true });
     expect([endOf(worker), paths(requests).at(-1), effects(requests, "mails")]).toEqual(["completed", "mails", 1]);
@@ -30,6 +31,7 @@ test.each([
   const { worker, requests } = await run(Invitations, isDrained, [200, SILENT], "3s");
   await worker.reply("Http", { status: 402, body: "{}" });
   await worker.advance("1h");
+  await allowChanges(worker);
   expect([endOf(worker), effects(requests, "mails")]).toEqual([expect.stringMatching(end), mails]);
 });
 

@@ -73,7 +73,7 @@ export const Tenant = workflow(() => step("provision", async () => {
 
 export const Replace = workflow(method => saga(async () => {
   await step("subscribe", () => post("subscriptions"), { undo: () => post("cancellations") });
-  await step("end", () => request(method, "old", {}));
+  await step("end", () => request(method, "old", {})).catch(error => Promise.reject(new FinalError(error.message)));
 }));
 
 export const Stars = workflow(() => step("stars", () => get("stars")).catch(error => error.status));
@@ -89,36 +89,9 @@ export const Poll = workflow(() => step("job", async () => {
 
 export const Classified = workflow(() => step("lock", () => post("locks"), { classify: error => (error.status === 423 ? "transient" : undefined) }));
 
-export const Names = workflow(async () => {
-  await Promise.all([1, 2].map(n => step("together", () => post("together", { n }))));
-  for (const _ of [1, 2]) await step("read", () => get("read"));
-  for (const _ of [1, 2]) {
-    try {
-      await step("write", () => post("write"));
-    } catch {
-      return "skipped";
-    }
-  }
-});
-
 export const Guests = workflow(async () => {
   await Promise.allSettled(["ann", "bob"].map(async guest => step("invite", () => post("mails", { guest }))));
 });
-
-async function apologise() {
-  for (const guest of ["ann", "bob"]) {
-    try {
-      await step("apology", () => post("apologies", { guest }));
-    } catch {
-      continue;
-    }
-  }
-}
-
-export const Party = workflow(() => saga(async () => {
-  await step("room", () => post("rooms"), { undo: apologise });
-  await sleep("1d");
-}));
 
 export const Mutating = workflow(() => step("pay", () => {
   const order = { cents: 1 };

@@ -1,9 +1,9 @@
 // The rules of retries, one situation at a time. tests/retries combines them at random.
 
 import { serve } from "../mocks.js";
-import { SILENT, endOf, paths, run } from "../runs.js";
+import { SILENT, allowChanges, endOf, paths, run } from "../runs.js";
 import {
-  Changing, Classified, Counter, Deadline, Export, Extract, Guests, Ledger, Login, Mutating, Names, Outbox, Party, Payouts, Payroll, Poll, Racing,
+  Changing, Classified, Counter, Deadline, Export, Extract, Guests, Ledger, Login, Mutating, Outbox, Payouts, Payroll, Poll, Racing,
   Reminder, Remove, Replace, Reroute, Signed, Stars, Tenant, TopUp,
 } from "./workers.js";
 
@@ -54,11 +54,13 @@ describe("a function that runs again", () => {
 
   test.each(["middle", "account", "token"])("is stopped before it sends a write with another %s", async part => {
     const { worker, requests } = await run(Changing, part, [SILENT]);
+    await allowChanges(worker);
     expect([worker.error.code, requests.length]).toEqual(["E0364", 1]);
   });
 
   test.each(["time", "attempt", "nothing"])("repeats a write with its key if only this differs: %s", async part => {
     const { worker, requests } = await run(Changing, part, [SILENT]);
+    await allowChanges(worker);
     expect([endOf(worker), worker.unresolved, requests.length, distinct(requests, "key")]).toEqual(["completed", [], 2, 1]);
   });
 
@@ -76,6 +78,7 @@ describe("a function that runs again", () => {
 
   test("is stopped if it leaves out a write in doubt", async () => {
     const { worker, requests } = await run(Outbox, undefined, [SILENT]);
+    await allowChanges(worker);
     expect(worker.error.code).toBe("E0364");
     await worker.resume({ resend: true });
     expect([worker.status, requests.length, distinct(requests, "key")]).toEqual(["completed", 2, 1]);
@@ -174,17 +177,6 @@ test.each([[{}, 2], [{ "idempotent-replayed": "true" }, 3]])("`resend` renews a 
   const { worker, requests } = await run(TopUp, { retry: { attempts: 2 } }, [200, 500, { status: 500, headers }]);
   await worker.resume({ resend: true });
   expect([worker.status, distinct(requests, "key")]).toEqual(["completed", keys]);
-});
-
-test("a name can be used again unless that may repeat a write, which no `catch` can hide", async () => {
-  const { worker, requests } = await run(Names, undefined, []);
-  expect([worker.error.code, paths(requests)]).toEqual(["E0363", ["together", "together", "read", "read", "write"]]);
-});
-
-test("a step that a caught error has skipped during a cancellation is reported", async () => {
-  const { worker, requests } = await run(Party, undefined, [], "1m");
-  await worker.cancel();
-  expect([worker.status, paths(requests), worker.unresolved]).toEqual(["cancelled", ["rooms", "apologies"], [expect.stringContaining("it was skipped")]]);
 });
 
 test("steps of one name that begin together are all performed", async () => {

@@ -16,9 +16,13 @@ const SHARED_BYTES_MIN: usize = 64 << 10;
 static DECODED: Mutex<BTreeMap<Vec<u8>, Arc<vm::Program>>> = Mutex::new(BTreeMap::new());
 
 pub(crate) fn compile(name: &str, script: &str) -> vm::Program {
-    let compiled = compiler::compile(&vm::Source::new(name, script), &vm::BuildLimits::default());
-    compiled
-        .unwrap_or_else(|diagnostics| panic!("{diagnostics:?}"))
+    let manifest = r#"{ "hosts": { "provider": { "idempotent": true } } }"#;
+    let files = [(name, script), ("troupe.project.json", manifest)];
+    let files = std::collections::BTreeMap::from(
+        files.map(|(name, text)| (name.to_owned(), text.to_owned())),
+    );
+    compiler::compile_files(name, &files, &vm::BuildLimits::default())
+        .unwrap_or_else(|rejected| panic!("{:?}", rejected.diagnostics))
         .program
 }
 

@@ -93,8 +93,9 @@ fn an_actor_replies_to_the_clients_that_wait() {
     troupe("logs Counter/apples")
         .expect_code(0)
         .prints(&["lost"]);
+    // The other one is the error of the message without a caller.
     let metric =
-        r#"troupe_worker_unhandled_rejections_total{namespace="default",worker="Counter"} 1"#;
+        r#"troupe_worker_unhandled_rejections_total{namespace="default",worker="Counter"} 2"#;
     until("the metric", TIMEOUT, || {
         http.get("/metrics").text.contains(metric).then_some(())
     });

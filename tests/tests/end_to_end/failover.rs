@@ -29,15 +29,15 @@ export const Customer = actor(class {
 
   async thank(order) {
     this.orders.push(order);
-    await step("mail", () => post(order, "mail"));
+    await step("mail", () => post(order, "mail"), { idempotent: true });
   }
 });
 
 export const Order = workflow(() => saga(async () => {
   const order = instanceKey();
-  await step("reserve", () => post(order, "reserve"), { undo: () => post(order, "release") });
-  const receipt = await step("charge", () => post(order, "charge"), { undo: () => post(order, "refund") });
-  await step("ship", () => post(order, "ship"));
+  await step("reserve", () => post(order, "reserve"), { undo: () => post(order, "release"), idempotent: true });
+  const receipt = await step("charge", () => post(order, "charge"), { undo: () => post(order, "refund"), idempotent: true });
+  await step("ship", () => post(order, "ship"), { idempotent: true });
   await remote(Customer, "ann").thank(order);
   return receipt;
 }));
@@ -113,13 +113,12 @@ fn respond(request: &RecordedRequest, released: &OnceLock<()>) -> String {
     if action == order.interrupted {
         released.wait();
     }
-    // Unlike 400 or 422, this status is a refusal even in response to a resent request.
-    let status = if action == "ship" && order.is_refused {
-        "402 Payment Required"
+    // Only a decline is a refusal even in response to a resent request.
+    let (status, body) = if action == "ship" && order.is_refused {
+        ("402 Payment Required", "declined".to_owned())
     } else {
-        "200 OK"
+        ("200 OK", format!("{action} of {key}"))
     };
-    let body = format!("{action} of {key}");
     let length = body.len();
     format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}")
 }

@@ -254,7 +254,7 @@ fn a_message_to_an_ended_run_is_a_dead_letter_with_its_cause() {
 }
 
 #[test]
-fn a_failed_turn_is_rolled_back_and_becomes_a_dead_letter() {
+fn a_message_whose_method_throws_fails_and_becomes_a_dead_letter() {
     check_rollback(&start());
 }
 

@@ -12,9 +12,9 @@ export const Counter = actor(class {
   seen = [];
 
   add({ amount }) {
+    if (!(amount >= 0)) throw new RangeError(`cannot add ${amount}`);
     this.sum += amount;
     this.seen.push(amount);
-    if (!(amount >= 0)) throw new RangeError(`cannot add ${amount}`);
   }
 
   say({ topic = "say" } = {}) { emit({ asked: topic, sum: this.sum }); }

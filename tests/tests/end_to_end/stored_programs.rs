@@ -284,59 +284,28 @@ fn an_actor_without_attempts_left_finishes_its_method_on_its_stored_program() {
 }
 
 #[test]
-fn a_deploy_waits_for_the_upgrade_to_semantics_7() {
-    let stored = Stored::open_folder(
-        "format-5-semantics-6/held.tar.xz",
-        "./node-1",
-        &["--hold-upgrade"],
-    );
-    for migrate in [Value::Null, json!({ "dry_run": true })] {
-        let refused = stored
-            .deploy(ORDERS, &migrate)
-            .expect_problem(409, "E-semantics");
-        assert!(
-            refused.text.contains("finish the upgrade"),
-            "{}",
-            refused.text
-        );
+fn a_deploy_waits_for_the_end_of_a_held_upgrade() {
+    let held = [
+        ("format-5-semantics-6/held.tar.xz", "./node-1"),
+        ("format-5-semantics-7/data.tar.xz", "./node-killed/node-1"),
+    ];
+    for (archive, folder) in held {
+        let stored = Stored::open_folder(archive, folder, &["--hold-upgrade"]);
+        for migrate in [Value::Null, json!({ "dry_run": true })] {
+            let refused = stored
+                .deploy(ORDERS, &migrate)
+                .expect_problem(409, "E-semantics");
+            assert!(
+                refused.text.contains("cluster finalize"),
+                "{}",
+                refused.text
+            );
+        }
+        stored.troupe(&["cluster", "finalize"]).expect_code(0);
+        // The released `troupe` sends this field.
+        let source = "import { workflow } from 'troupe'; export const Greeting = workflow(async () => 'hello');";
+        let request =
+            json!({ "files": [{ "name": "new.ts", "source": source }], "requires_edition": 3 });
+        stored.http().post("/v1/programs", &request).expect(200);
     }
-    stored.troupe(&["cluster", "finalize"]).expect_code(0);
-    stored.deploy(ORDERS, &Value::Null).expect(200);
-}
-
-#[test]
-fn a_cluster_held_at_semantics_7_accepts_deploys_except_of_trees() {
-    let archive = "format-5-semantics-7/data.tar.xz";
-    let stored = Stored::open_folder(archive, "./node-killed/node-1", &["--hold-upgrade"]);
-    let listed = stored.unsafe_workers();
-    assert!(
-        listed.contains(&"OldPaying".to_owned()) && !listed.contains(&"Paying".to_owned()),
-        "{listed:?}"
-    );
-    let source = "import { actor, workflow } from 'troupe';
-export const Greeting = workflow(async () => 'hello');
-export const Doubler = actor(class { double(value: number): number { return 2 * value; } });";
-    // The released `troupe` sends this field.
-    let request =
-        json!({ "files": [{ "name": "new.ts", "source": source }], "requires_edition": 3 });
-    let http = stored.http();
-    http.post("/v1/programs", &request).expect(200);
-    let message = json!({ "type": "double", "args": [4] });
-    let reply = http.post(
-        "/v1/workers/Doubler/instances/a/messages?wait=reply",
-        &message,
-    );
-    assert_eq!(reply.expect(200).body, json!(8));
-    assert_eq!(http.get("/v1/cluster").body["semantics"], 7);
-
-    // Under version 7, this tree would drop a message that arrives early.
-    let tree =
-        "export const Gate = act(() => waitFor(m => m.first, () => waitFor(m => m.second)));";
-    let request = json!({ "files": [{ "name": "gate.js", "source": tree }] });
-    http.post("/v1/programs", &request)
-        .expect_problem(409, "E-semantics");
-    stored.troupe(&["cluster", "finalize"]).expect_code(0);
-    until("the deploy of the tree", TIMEOUT, || {
-        (http.post("/v1/programs", &request).status == 200).then_some(())
-    });
 }

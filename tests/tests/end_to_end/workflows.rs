@@ -15,6 +15,7 @@ mod bulk;
 mod callers;
 mod divided_turns;
 mod group_decisions;
+mod hosts;
 mod live;
 mod methods;
 mod moves;
@@ -247,7 +248,7 @@ fn a_write_in_doubt_keeps_its_key_when_a_deploy_changes_its_step() {
         format!(
             "import {{ actor, forEach, instanceKey, step }} from 'troupe';
 const retry = {{ attempts: Infinity, backoff: 200, most: 5000 }};
-const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ method: 'POST' }})).status;
+const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ method: 'PUT' }})).status;
 {}",
             bank.host(),
             actors.join("\n")
@@ -274,7 +275,7 @@ const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ metho
     until("the cause of the retries", TIMEOUT, || {
         shop.troupe("get Keyed/Keyed")
             .stdout
-            .contains("step \"pay\": POST")
+            .contains("step \"pay\": PUT")
             .then_some(())
     });
     shop.deploy(&source(true)).expect_code(0);

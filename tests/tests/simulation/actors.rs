@@ -23,7 +23,8 @@ export const ActorTill = actor(class {
   count = 0;
   async pay(m) {
     this.count += m.amount;
-    if (m.end) throw new Error("asked to");
+    // Only an error of the engine undoes the turn.
+    if (m.end) m.missing.end();
     if (m.rest > 0) await sleep(m.rest);
     if (m.pay?.takes) send(`ActorTill/${m.pay.to}`, await spawn(Courier, m.pay));
     else if (m.pay) send(m.bare ? "ActorTill" : `ActorTill/${m.pay.to}`, m.pay);

@@ -131,7 +131,7 @@ fn a_cycle_has_exactly_the_mutually_reachable_modules() {
 }
 
 /// A cycle would make the order in which a program runs these files depend on the one that it imports first. An `import
-/// type` is erased, and may point back.
+/// type` is erased, but the runtime of steps has layers, so there it must not point back either.
 #[test]
 fn the_files_of_the_runtime_have_no_import_cycles() {
     let mut edges = Edges::new();
@@ -143,7 +143,8 @@ fn the_files_of_the_runtime_have_no_import_cycles() {
         for statement in source.text.split("\nimport ").skip(1) {
             let statement = statement.split(';').next().unwrap();
             let target = statement.split('"').nth(1).filter(|it| it.starts_with('.'));
-            let Some(target) = target.filter(|_| !statement.starts_with("type ")) else {
+            let is_checked = file.starts_with("api/") || !statement.starts_with("type ");
+            let Some(target) = target.filter(|_| is_checked) else {
                 continue;
             };
             let mut path: Vec<&str> = file.split('/').collect();

@@ -12,6 +12,7 @@ mod fixes;
 pub mod functions;
 #[cfg(test)]
 mod fuzz;
+mod hosts;
 mod lints;
 pub mod modules;
 mod portability;
@@ -37,7 +38,9 @@ pub use deploy_checks::{
     upgrade_calls,
 };
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
+pub use hosts::declared_hosts;
 pub use modules::{FileError, Files, Rejected};
+pub use modules::{Host, Hosts};
 pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};
 pub use stored::explicit_keys;

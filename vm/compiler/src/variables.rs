@@ -23,13 +23,24 @@ pub(crate) fn add_to(graph: &mut Graph) {
     graph.add_generated(Source::new(FILE, text));
 }
 
-/// Returns a manifest with which the sources of a program get its variables, unless they have none.
-#[must_use]
-pub fn manifest_of(program: &Program) -> Option<String> {
+fn variables_of(program: &Program) -> Option<Variables> {
     let file = program.sources().iter().find(|it| it.name == FILE)?;
     let json = file.text.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)?;
-    let variables: Variables = serde_json::from_str(json).ok()?;
-    Some(format!("{:#}\n", json!({ "variables": variables })))
+    serde_json::from_str(json).ok()
+}
+
+/// Returns a manifest with which the sources of a program get its variables and hosts, unless they have neither.
+#[must_use]
+pub fn manifest_of(program: &Program) -> Option<String> {
+    let mut manifest = serde_json::Map::new();
+    if let Some(variables) = variables_of(program) {
+        manifest.insert("variables".to_owned(), json!(variables));
+    }
+    let hosts = crate::declared_hosts(program);
+    if !hosts.is_empty() {
+        manifest.insert("hosts".to_owned(), json!(hosts));
+    }
+    (!manifest.is_empty()).then(|| format!("{:#}\n", json!(manifest)))
 }
 
 #[cfg(test)]
@@ -51,8 +62,10 @@ mod tests {
                 .unwrap()
                 .program
         };
-        let program = compile(json!({ "variables": { "A": "1" } }).to_string());
-        let again = compile(manifest_of(&program).unwrap());
+        let program = compile(json!({ "variables": { "A": "1" }, "hosts": { "bank.example": { "idempotent": true } } }).to_string());
+        let manifest = manifest_of(&program).unwrap();
+        assert!(manifest.contains("bank.example"), "{manifest}");
+        let again = compile(manifest);
         assert_eq!(again.hash(), program.hash());
     }
 }

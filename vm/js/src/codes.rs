@@ -144,14 +144,11 @@ codes! {
     NEEDS_SERVICE = "W0040" "code needs sockets, files or processes";
     BUILT_IN_DIFFERS = "W0041" "built-in differs from Node.js";
     DEPLOY_TIME_CLOCK = "W0043" "time read at deploy time";
-    STEP_NAME_REPEATS = "W0044" "step can run twice under one name";
     RANDOM_KEY = "W0045" "random idempotency key";
     MODULE_STATE = "W0049" "module state that a deploy resets";
     SECRET_MAY_BE_USED = "W0052" "placeholder used as the value of a secret";
     LATE_CATCH = "W0053" "`catch` waits for all attempts of a request";
-    SUSPENDING_THROW = "W0054" "`throw` after a request suspends the actor";
     UNFINISHED_METHOD = "W0055" "`run` can return while a method waits";
-    DISCARDED_CHANGES = "W0056" "`throw` discards a method's changes";
     TIMESTAMP_AS_DURATION = "W0057" "timestamp used as a duration";
 }
 

@@ -78,5 +78,7 @@ predicates! {
         follows_tree_rules,
         /// The losers of all races are flagged, and the runtime can report the work that the end of a run cuts off.
         reports_unfinished_work,
+        /// A step can stop at its request: errors record who has made them, and a decision can apply to a held reply.
+        stops_at_requests,
     }
 }

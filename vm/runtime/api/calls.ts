@@ -9,10 +9,10 @@ import { readKey, readOptions } from "./options.ts";
 import type { Options } from "./options.ts";
 import { progressOf } from "./progress/record.ts";
 import { requestOnce } from "./progress/requests.ts";
-import { isRepeating } from "./progress/retries.ts";
+import { isEmittedBefore } from "./progress/retries.ts";
 import { noteReply, watchRaces } from "./races.ts";
 import type { CallOptions, Message, Outgoing, Task } from "./records.ts";
-import { isLibraryKey, request } from "./retries/index.ts";
+import { hasUndos, isLibraryKey, request } from "./retries/index.ts";
 import { withOwnSecrets } from "./secrets.ts";
 import { currentTask, existingTask, nextRequestId, scheduler } from "./tasks.ts";
 
@@ -24,7 +24,7 @@ const api = runtime.api as unknown as Record<string, Native>;
 const { call: nativeCall, send: nativeSend, spawn: nativeSpawn, cancel: nativeCancel } = api;
 
 async function callWorker(caller: Task, kind: string, send: (options: object) => Promise<unknown>): Promise<unknown> {
-  const reply = send({ key: nextRequestId(caller.names, kind) });
+  const reply = send({ key: nextRequestId(caller.names, kind), hasUndos: hasUndos(caller) });
   (reply as Sent).resumes = resumes;
   unfinished?.add(((reply as Sent).work = { kind, promise: reply }));
   caller.frame.hasRequests = true;
@@ -75,7 +75,7 @@ function callHttp(to: Address, message: Message, options: CallOptions & { key?: 
   const caller = currentTask();
   const isKnownKey = (key: string): boolean => isLibraryKey(caller, key);
   const outgoing = describeHttp(message, { timeout, progress, priority }, isKnownKey, (sent, options) => nativeCall(to, sent, options));
-  return requestOnce(caller, outgoing, performRequest);
+  return caller.frame.progress === null ? request(caller, outgoing) : requestOnce(caller, outgoing, performRequest);
 }
 
 // `fetch` and the modules of Node.js reach `Http` through this function.
@@ -134,7 +134,7 @@ export function remote(target: unknown, key: unknown, options?: object): unknown
     const problem = `but the key is ${key ? "an object" : key}`;
     misuse("E0206", `\`remote\` expects a worker and a key, as in \`remote(Account, "ann")\`, ${problem}; for a service, use \`service(name)\``);
   }
-  return new Proxy({ target, key: readKey(key, "a key"), options: readOptions("remote", options, ["wait"]) }, STUB);
+  return new Proxy({ target, key: readKey(key, "a key"), options: options === undefined ? {} : readOptions("remote", options, ["wait"]) }, STUB);
 }
 
 function addressOf(name: string): Address {
@@ -152,7 +152,10 @@ export function send(to: string, message: unknown): void {
 }
 
 export function emit(value: unknown): void {
-  if (isRepeating(existingTask()?.frame.progress?.retry)) return;
+  const task = existingTask() ?? (scheduler("earlierProgress") === undefined ? undefined : currentTask());
+  const progress = task && progressOf(task.frame);
+  if (progress && isEmittedBefore(progress, value)) return;
+  if (task?.attempt?.changedAt === null) task.attempt.changedAt = "its `emit`";
   nativeSend(scheduler("address", "outbox"), value);
 }
 

@@ -100,6 +100,18 @@ function isKeyHeader(name: string): boolean {
   return /idempoten|^paypal-request-id$/i.test(name);
 }
 
+/** Returns the host and the path of a URL, with `*` for each part that looks like an id. */
+function routeOf(url: string): string {
+  const parts = url.split("?", 1)[0].split("/");
+  if (parts.length < 3) return parts[0];
+  let route = parts[2].slice(parts[2].indexOf("@") + 1);
+  for (let at = 3; at < parts.length; at++) {
+    const part = parts[at];
+    route += part.length >= 16 || (part.length > 2 && /\d/.test(part)) ? "/*" : `/${part}`;
+  }
+  return route;
+}
+
 /** `isKnownKey` tells whether a package has generated that value for an earlier request, which it now retries. */
 export function describeHttp(
   message: Message,
@@ -108,10 +120,7 @@ export function describeHttp(
   send: Outgoing["send"],
 ): Outgoing {
   const method = String(message.method ?? "GET").toUpperCase();
-  const url = String(message.url);
-  const [scheme, , host, ...path] = url.split("?", 1)[0].split("/");
-  const route = path.map(part => (part.length >= 16 || (part.length > 2 && /\d/.test(part)) ? "*" : part));
-  const kind = `${method} ${host === undefined ? scheme : [host.slice(host.indexOf("@") + 1), ...route].join("/")}`;
+  const kind = `${method} ${routeOf(String(message.url))}`;
   const headers = (message.headers ?? {}) as Message;
   const keyHeader = Object.keys(headers).find(isKeyHeader);
   const key = keyHeader === undefined ? "" : String(headers[keyHeader]);

@@ -1,11 +1,14 @@
-// Reports the work that a workflow has begun without awaiting it, and that the end of its run cuts off.
+// Gives the work that a workflow has begun without awaiting it some time to finish, and reports what the end of the run cuts off.
 
-import { isCancellation } from "./errors.ts";
+import { isCancellation, isCausedBy, messageOf } from "./errors.ts";
 import { labelOf } from "./operator.ts";
-import type { Step } from "./records.ts";
+import type { Frame, Step } from "./records.ts";
 import type { Listener, Request } from "./retries/records.ts";
 import { reportDoubt } from "./retries/states.ts";
 import { existingTask, quiescence, scheduler } from "./tasks.ts";
+
+/** For how long the end of a run waits. */
+const GRACE = 30_000;
 
 /** A child, or a call of a worker outside steps. */
 export interface Call {
@@ -23,49 +26,117 @@ export function beginRun(): void {
   unfinished = new Set();
 }
 
-/** Tells whether work, or the step around it, has lost a race against a timer or against something else. */
-function defeatOf(work: Work): "timed out" | "lost" | undefined {
+/**
+ * Returns whether the script still wants the end of some work. A pool of concurrent work is written as a race, so only a race against a
+ * timer gives up its loser. A lone read has no use without the code that waits for it.
+ */
+function isWanted(work: Work): boolean {
   const fate = work.promise && scheduler("fateOf", work.promise, undefined, true);
-  if (fate === "timed out" || fate === "lost") return fate;
+  if (fate === "timed out") return false;
+  if ("outgoing" in work) return !(work.request && isResponding(work.request)) && !(fate === "lost" && work.outgoing.isRead);
   const outer = "caller" in work ? work.caller.step : undefined;
-  return outer?.state === "running" ? defeatOf(outer) : undefined;
+  return outer?.state !== "running" || isWanted(outer);
 }
 
-function reportCutOff(label: string): void {
-  scheduler("report", "cut-off", label, "`run` returned before it had finished; await it");
-}
-
-function reportRequests(work: Work, label: string, requests: Request[], hasReturned: boolean): void {
-  const defeat = defeatOf(work);
-  const writes = requests.filter(it => !it.isRead && it.state.is !== "answered");
-  // A pool of concurrent work is written as a race, so its writes are still wanted.
-  if (hasReturned && (!defeat || (defeat === "lost" && writes.length > 0))) return reportCutOff(label);
+function report(work: Work, label: string, requests: Request[]): void {
+  if (isWanted(work)) scheduler("report", "cut-off", label, "`run` ended, and it had not finished 30 seconds later; await it");
   // The node reports the writes that are in flight.
-  writes.filter(it => it.state.is === "unknown").forEach(reportDoubt);
+  requests.filter(it => it.state.is === "unknown").forEach(reportDoubt);
+}
+
+/** A script need not read a response to its end. */
+function isResponding({ state }: Request): boolean {
+  return state.is === "open" && state.parts !== undefined;
 }
 
 /** The scheduler reports the steps and requests of methods. */
-export function reportUnfinished(hasReturned: boolean): void {
-  const own = existingTask()?.frame;
+function reportUnfinished(own: Frame | undefined): void {
   for (const work of unfinished ?? []) {
     if ("caller" in work) {
-      if (work.caller.frame === own) reportRequests(work, labelOf(work), work.journal?.requests ?? [], hasReturned);
+      if (work.caller.frame === own) report(work, labelOf(work), work.journal?.requests ?? []);
     } else if ("outgoing" in work) {
-      const { request, outgoing } = work;
-      // A script need not read a response to its end.
-      const isResponding = request?.state.is === "open" && request.state.parts;
-      if (request && request.step.caller.frame === own && !isResponding) reportRequests(work, outgoing.kind, [request], hasReturned);
-    } else if (hasReturned && !defeatOf(work)) {
-      reportCutOff(work.kind);
+      if (work.request && work.request.step.caller.frame === own) report(work, work.outgoing.kind, [work.request]);
+    } else {
+      report(work, work.kind, []);
     }
   }
+}
+
+function reportFailure(label: string, error: unknown): void {
+  scheduler("report", "cut-off", label, `it has failed, and nothing awaits it: ${messageOf(error)}`);
+}
+
+/** Node.js would end the process for each of these. The error of a method is in its dead letter. */
+function reportUnhandled(): void {
+  for (const error of scheduler("unhandledErrors")) {
+    if (!isCancellation(error) && !answeredErrors?.has(error as object)) reportFailure("work in the background", error);
+  }
+}
+
+/** The errors with which the methods of a workflow have failed. */
+let answeredErrors: WeakSet<object> | undefined;
+
+export function noteFailedMethod(error: unknown): void {
+  if (unfinished && Object(error) === error) (answeredErrors ??= new WeakSet()).add(error as object);
+}
+
+/** Reports a failed step of an actor if nothing has awaited it by the end of its method. */
+export async function watchFailure(step: Step, error: unknown): Promise<void> {
+  const isUnhandled = (): boolean => scheduler("unhandledErrors").some(it => isCausedBy(it, cause => cause === error));
+  await quiescence();
+  if (!isUnhandled() || step.caller.frame.progress?.hasFailed) return;
+  await Promise.allSettled([step.caller.frame.work]);
+  if (isUnhandled() && !step.caller.frame.progress?.hasFailed) reportFailure(labelOf(step), error);
+}
+
+function nextTimer(endedAt: number): number {
+  return Math.min(scheduler("nextWake") ?? Infinity, scheduler("nextPackageTimer", endedAt) ?? Infinity);
+}
+
+let isStopped = false;
+
+runtime.stopFinishing = function stopFinishing(): void {
+  isStopped = true;
+};
+
+async function awaitUnfinished(own: Frame | undefined): Promise<void> {
+  const until = runtime.api.until as (test: () => boolean, options: object) => Promise<unknown>;
+  const endedAt = Date.now();
+  const deadline = endedAt + GRACE;
+  try {
+    await quiescence();
+    while (!isStopped && Date.now() < deadline) {
+      const wanted = [...(unfinished ?? [])].filter(isWanted);
+      const end = wanted.length > 0 ? deadline : nextTimer(endedAt);
+      if (end > deadline) break;
+      const isDone = (): boolean => isStopped || (wanted.length > 0 && !wanted.some(it => unfinished!.has(it)));
+      // A timer that is due at the same time fires first.
+      await until(isDone, { timeout: Math.max(end - Date.now(), 0) + 1, otherwise: false });
+    }
+    reportUnfinished(own);
+    reportUnhandled();
+    // A client may have kept a batch for that timer.
+    if (scheduler("nextPackageTimer", endedAt) !== undefined) {
+      scheduler("report", "cut-off", "a timer of a package", "it was not due within 30 seconds after `run` ended; flush or close its client");
+    }
+  } finally {
+    runtime.isFinishing = false;
+  }
+}
+
+/** Keeps the run open while such work can finish. Its outcome is already fixed, and it takes no further message. */
+export function finishWork(): void {
+  if (!unfinished?.size && nextTimer(Date.now()) === Infinity) return reportUnhandled();
+  const own = existingTask()?.frame;
+  runtime.isFinishing = true;
+  runtime.runIn(undefined as never, () => awaitUnfinished(own)).catch(() => {});
 }
 
 /** Returns the result of `run` once all other code waits, because an async function may be about to begin a step. */
 export async function finishRun(result: unknown): Promise<unknown> {
   try {
     await quiescence();
-    if (unfinished?.size) reportUnfinished(true);
+    finishWork();
   } catch (error) {
     // A cancellation reports the work that it ends.
     if (!isCancellation(error)) throw error;

@@ -15,7 +15,7 @@ const THROWN_MAX = 16;
 
 type Marked = { [KIND]?: ErrorKind; [ADVICE]?: string; [CALLED_BUG]?: true; cause?: unknown; code?: unknown };
 
-/** A refusal: it is not retried, and it fails the run instead of suspending it. */
+/** A failure that the script has decided on: no step retries it, and a saga undoes without asking. */
 export class FinalError extends Error {}
 Object.defineProperty(FinalError.prototype, "name", { value: "FinalError", writable: true, configurable: true });
 
@@ -91,12 +91,12 @@ export function isCancellation(error: unknown): boolean {
 }
 
 /** Tests an error and its causes, up to the first whose kind is decided. */
-function isCausedBy(error: unknown, matches: (cause: Marked) => boolean): boolean {
+export function isCausedBy(error: unknown, matches: (cause: Marked) => boolean): boolean {
   let current = error as Marked | undefined;
   for (let depth = 0; current && depth < CAUSES_MAX; depth++) {
     if (matches(current)) return true;
     if (current[KIND] || current instanceof FinalError) break;
-    current = current.cause as Marked | undefined;
+    current = (current instanceof AggregateError ? current.errors[0] : current.cause) as Marked | undefined;
   }
   return false;
 }
@@ -118,8 +118,17 @@ export function suspendForEarlierBug(error: unknown): boolean {
   return suspendTurn(error);
 }
 
+/** Returns whether the script has thrown an error on purpose. One that only wraps a bug is a bug. */
+export function isDeliberate(error: unknown): boolean {
+  const isForeign = (cause: Marked): boolean => cause instanceof Error && !(cause instanceof AggregateError) && !scheduler("isOwnError", cause);
+  return !isCalledBug(error) && !isCausedBy(error, isForeign);
+}
+
 export function isBug(error: unknown, frame?: Frame): boolean {
-  return isCalledBug(error) || (!isCancellation(error) && (kindOf(error, frame) ?? "bug") === "bug");
+  if (isCalledBug(error)) return true;
+  if (isCancellation(error)) return false;
+  const kind = kindOf(error, frame);
+  return kind ? kind === "bug" : !isDeliberate(error);
 }
 
 /** Attaches a remedy to an error. Only a suspension shows it, because a script may compare the message. */
@@ -127,9 +136,13 @@ export function advise(error: unknown, advice: string): void {
   if (error instanceof Error) Reflect.defineProperty(error, ADVICE, { value: advice, configurable: true });
 }
 
+export function adviceOf(error: unknown): string | undefined {
+  return (error as Marked | undefined)?.[ADVICE];
+}
+
 /** Undoes this turn and suspends the run. Returns false, and does nothing, while the run is being cancelled. */
 export function suspendTurn(error: unknown): boolean {
-  const advice = (error as Marked | undefined)?.[ADVICE];
+  const advice = adviceOf(error);
   if (advice) Reflect.set(error as Error, "message", `${messageOf(error)}; ${advice}`);
   return scheduler("suspendTurn", error);
 }

@@ -10,7 +10,7 @@ export { schedule } from "./schedules.ts";
 export { matchesSecret } from "./secrets.ts";
 export { forEach, step } from "./steps.ts";
 export { upgrade } from "./upgrade.ts";
-export { actor, allMethodsFinished, keepChanges, workflow } from "./workers.ts";
+export { actor, allMethodsFinished, workflow } from "./workers.ts";
 
 const api = runtime.api as unknown as Record<string, unknown>;
 

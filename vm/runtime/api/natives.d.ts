@@ -7,6 +7,8 @@ interface Scheduler {
   (operation: "beginFrame", task: object): string;
   /** Creates a scope in the current one. A step or a try has a span, and no cancellation reaches into a shield. */
   (operation: "beginTask", task: object | undefined, kind: "plain" | "step" | "try" | "shield", name?: string | number): Scope;
+  /** Decides whether the cancellations that begin from now on reach into a scope. */
+  (operation: "setShield", scope: Scope, isShield: boolean): void;
   (operation: "setTask", scope: Scope, task: object): void;
   /** Ends the span of a scope. */
   (operation: "endTask", scope: Scope, error?: unknown): void;
@@ -31,6 +33,12 @@ interface Scheduler {
   (operation: "initialFields"): unknown[] | undefined;
   /** Returns their names, in the same order. That of a private field begins with `#`. */
   (operation: "fieldNames"): string[];
+  /** Returns the names of the fields in whose values this turn has changed something. */
+  (operation: "changedFields"): string[];
+  /** Returns the changes since the originals that the VM has put into this list. */
+  (operation: "compareOriginals", originals: object[]): import("./progress/records.ts").Change[];
+  /** Undoes such a change. Returns false if other code has changed the same data since the comparison. */
+  (operation: "restoreOriginal", original: object): boolean;
   (operation: "setField", name: string, value: unknown): void;
   /** Returns the names and values of the variables that a function shares with the call that has created it. */
   (operation: "variables", body: unknown): [string, unknown][];
@@ -39,8 +47,20 @@ interface Scheduler {
   (operation: "repeatStep", retry: object | undefined): void;
   (operation: "revertFields"): void;
   (operation: "isConcurrent", method: string): boolean;
-  /** Keeps the method that this turn has started from being rolled back by an error that it throws. */
-  (operation: "keepChanges"): void;
+  /** Says that a method has thrown. It keeps its changes, unless the engine has thrown the error in the method's first turn. */
+  (operation: "failMethod", error: unknown, isBug: boolean): void;
+  /** Returns whether the script's own code has made an error. */
+  (operation: "isOwnError", error: Error): boolean;
+  /** Returns the reasons of the latest rejected promises that have no listener. */
+  (operation: "unhandledErrors"): unknown[];
+  /** Returns whether a function of the script's own code is on the stack. */
+  (operation: "isInOwnCode"): boolean;
+  /** Returns whether such a function in a scope awaits a promise that is younger than `marker`. */
+  (operation: "hasOwnWaitSince", marker: object, scope: Scope | undefined): boolean;
+  /** Returns whether an error of the running async call is certain to reject a promise, or else the result of the run. */
+  (operation: "isUncaught", until: unknown): boolean;
+  /** Returns whether the running method or child was called with the option `hasUndos`, or by one that was. */
+  (operation: "callerHasUndos"): boolean;
   /** Deletes the actor if the running method succeeds. Throws in a workflow and in a constructor. */
   (operation: "deleteSelf"): void;
   /** Returns the record in the running method's dead letter, `null` without one, and `undefined` if it cannot become one. */
@@ -55,9 +75,17 @@ interface Scheduler {
   (operation: "recall", call: Promise<unknown>): void;
   /** If a timer of this try has begun the turn, discards the turn, and repeats it after `runtime.timedOut(current, details)`. */
   (operation: "withdrawTimeout", current: object, details: string): void;
+  /** If a failed attempt has begun the turn, discards the turn, and repeats it after `runtime.replyWithdrawn(call, details)`. */
+  (operation: "withdrawReply", details: string): void;
+  /** Returns the call whose reply has begun this turn. */
+  (operation: "repliedCall"): Promise<unknown> | undefined;
+  /** Returns when the next sleep of a running method, or one that has outlived its step, ends. */
+  (operation: "nextWake"): number | undefined;
+  /** Returns when the next timer of a package is due. An interval counts until one period after the end of `run`. */
+  (operation: "nextPackageTimer", end: number): number | undefined;
   /** Tells whether the result of a promise reaches `root`, or the run if there is none, or has lost a race against a timer. */
   (operation: "fateOf", promise: Promise<unknown>, root: unknown): "awaited" | "timed out" | "unknown";
-  /** Also tells whether it has lost any other race. A cluster that is held at semantics 7 does not know that. */
+  /** Also tells whether it has lost any other race. */
   (operation: "fateOf", promise: Promise<unknown>, root: unknown, anyRace: true): "awaited" | "timed out" | "lost" | "unknown";
   /** Returns whether a timer has caused this turn. */
   (operation: "isTimerTurn"): boolean;
@@ -67,6 +95,11 @@ interface Scheduler {
   /** Lists an unresolved side effect. One with a key stays until `resolveReport`. */
   (operation: "report", kind: "open-call" | "not-undone" | "ambiguous" | "cut-off", at: string, detail: string, key?: string): void;
   (operation: "resolveReport", key: string): void;
+  /** Lists a host among the problems, and prints the warning. */
+  (operation: "noteUndeclaredHost", host: string, warning: string): void;
+  /** Returns whether both are objects, and the first was created earlier. */
+  (operation: "isOlder", first: unknown, second: unknown): boolean;
+  (operation: "hash", first: unknown, second: unknown, third?: unknown): number;
   /** Returns the idempotency key that a receiver sees for the name of a key. */
   (operation: "keyText", key: string): string;
 
@@ -110,6 +143,14 @@ interface Runtime {
   drawInMethod: unknown;
   stuck: unknown;
   timedOut: unknown;
+  replyWithdrawn: unknown;
+  stopFinishing: unknown;
+  /** While this is true, the scheduler does not end a run whose `run` has ended. */
+  isFinishing?: boolean;
+  /** The VM sets this to true whenever a timer wins a race. */
+  hasTimerWon: boolean;
+  /** The compiler sets this from the manifest. */
+  hosts?: import("./records.ts").Hosts;
   /** Compiled code calls this one. */
   beforeCleanup: unknown;
 }

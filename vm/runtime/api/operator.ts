@@ -1,20 +1,24 @@
 // Stops a step until an operator has resumed the run.
 
 import { FinalError, coded } from "./errors.ts";
-import type { Message, Outcome, Outgoing, Step } from "./records.ts";
+import type { Hosts, Message, Outcome, Outgoing, Step } from "./records.ts";
 import { scheduler, sleepUntil } from "./tasks.ts";
 
 /** A decision for a group of requests has `keepKey`, unless the operator has allowed new keys. */
 export type Decision = { action: "resend"; keepKey?: boolean } | FinalDecision;
+/** The cluster makes this one when a deploy has declared the host of a write in doubt. */
+export type Declaration = { action: "declare"; hosts: Hosts };
 export type FinalDecision = { action: "answer"; value: unknown } | { action: "fail"; message: string };
 
-const ADVICE = "check with the receiver, and then use `troupe resume` with `--resend`, `--answer JSON` or `--fail REASON`";
+export const DECISION_ADVICE = "check with the receiver, and then use `troupe resume` with `--resend`, `--answer JSON` or `--fail REASON`";
 
 /** The number of times that the run has been resumed. */
 export let resumes = 0;
 
-runtime.resumed = function resumed(): void {
+/** Gets the call if the run had stopped at its answer, which the next turn delivers again. */
+runtime.resumed = function resumed(call?: { request?: { resume?: object } }, decision?: Decision | null): void {
   resumes++;
+  if (call?.request) call.request.resume = { decision: decision ?? undefined };
 };
 
 export let isRevived = false;
@@ -32,13 +36,13 @@ export function takeRevival(): boolean {
 }
 
 export function labelOf(step: Step): string {
-  if (step.name === "") return "a request outside steps";
+  if (step.name === "") return step.method ?? "a request outside steps";
   return `${step.isUndo ? "the undo of " : ""}step "${step.name}"`;
 }
 
 /** Returns `undefined` if the operator has resumed the run without a decision. */
-export async function suspend(step: Step, code: string, problem: string): Promise<Decision | undefined> {
-  const error = coded(new Error(`${labelOf(step)} ${problem}`), code);
+export async function suspend(step: Step, code: string, problem: string, facts?: object): Promise<Decision | undefined> {
+  const error = Object.assign(coded(new Error(`${labelOf(step)} ${problem}`), code), facts);
   return ((await scheduler("awaitOperator", error, step.promise, step.source ?? step.body)) ?? undefined) as Decision | undefined;
 }
 
@@ -50,7 +54,7 @@ export function commitDecision(): Promise<unknown> {
 /** Suspends the run again until there is a decision, so that resuming many runs at once repeats no write. */
 export async function requireDecision(step: Step, code: string, problem: string): Promise<Decision> {
   for (;;) {
-    const decision = await suspend(step, code, `${problem}; ${ADVICE}`);
+    const decision = await suspend(step, code, `${problem}; ${DECISION_ADVICE}`);
     if (decision) return decision;
   }
 }

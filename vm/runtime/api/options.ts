@@ -41,12 +41,12 @@ export function readKey(key: unknown, role: string): string {
 }
 
 function readRetry(given: unknown): RetryPolicy {
-  if (given === false) return { ...DEFAULT_RETRY, attempts: 1 };
+  if (given === false) return { ...DEFAULT_RETRY, attempts: 1, isLimited: true };
   const { attempts = DEFAULT_RETRY.attempts, backoff, most } = readOptions("retry", given, ["attempts", "backoff", "most"]);
   requireOption(attempts === Infinity || (Number.isInteger(attempts) && (attempts as number) > 0), "attempts", "a positive integer");
   const first = backoff === undefined ? DEFAULT_RETRY.backoff : scheduler("duration", "backoff", backoff);
   const longest = most === undefined ? Math.max(first, DEFAULT_RETRY.most) : scheduler("duration", "most", most);
-  return { attempts: attempts as number, backoff: first, most: longest };
+  return { attempts: attempts as number, backoff: first, most: longest, isLimited: (given as Options).attempts !== undefined };
 }
 
 export function readStepOptions(given: unknown): StepOptions {

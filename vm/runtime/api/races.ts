@@ -14,6 +14,13 @@ export interface WorkerCall {
   isUnseen?: boolean;
 }
 
+declare module "./records.ts" {
+  interface Frame {
+    /** Set for as long as a retry loop might repeat that call. */
+    workerCall?: WorkerCall;
+  }
+}
+
 function hasLostRace({ isUnseen, result }: WorkerCall): boolean {
   return isUnseen ?? scheduler("fateOf", result, undefined) === "timed out";
 }

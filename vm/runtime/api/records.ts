@@ -1,11 +1,6 @@
 // The records of runs, steps and requests. They are plain objects in the instance's heap, and so are durable.
-
-import type { Changes, Surroundings } from "./progress/changes.ts";
-import type { MethodProgress } from "./progress/record.ts";
-import type { Retry } from "./progress/retries.ts";
-import type { WorkerCall } from "./races.ts";
-import type { Draws, Identity, Journal, Request } from "./retries/records.ts";
-import type { StoredJournal } from "./retries/storage.ts";
+//
+// Each higher layer adds the fields that only it uses, so that no import points upwards.
 
 /** The work of one run or message. */
 export interface Frame {
@@ -19,19 +14,15 @@ export interface Frame {
   refusedWrites?: number;
   /** Whether a request has failed for a reason that an operator must remove, such as a wrong secret. */
   isRejected?: boolean;
-  /** The writes outside steps whose answers the script has not got. */
-  unanswered?: Request[];
-  /** The keys that packages have generated for the latest of those writes that were cancelled. */
-  cancelledKeys?: Set<string>;
-  /** Set for as long as a retry loop might repeat that call. */
-  workerCall?: WorkerCall;
-  /** What it has done, or `null` if it cannot become a dead letter. */
-  progress?: MethodProgress | null;
+  /** Its open sagas. */
+  sagas?: Set<Saga>;
+  /** The result of its method, if that has waited. */
+  work?: unknown;
   /** The latest thrown values that cannot carry their kind themselves. */
   thrown?: [value: unknown, kind: ErrorKind][];
 }
 
-/** A place in which each step name can be used once: a frame, a try of a step, or an item of `forEach`. */
+/** A place in which the uses of each step name are counted: a frame, a try of a step, or an item of `forEach`. */
 export interface Names {
   /** The prefix of the ids of its steps. */
   id: string;
@@ -40,13 +31,9 @@ export interface Names {
   /** The same for the latest requests outside steps. `epoch` tells how often it was cleared. */
   requests?: Map<string, number>;
   epoch?: number;
-  /** The names of the steps that have begun at one time, until one of them ends. */
-  together?: string;
-  togetherAt?: number;
-  /** The number of executions of each name that have ended without a write. */
-  readOnly?: Map<string, number>;
-  /** The `forEach` of which this is an item, with the names that it has taken in the enclosing place. */
-  batch?: { outer: Names; taken: Set<string> };
+  /** Whether it is an item of `forEach`, and the result of that item. */
+  batch?: unknown;
+  work?: unknown;
 }
 
 /** The surroundings of running code. The scheduler carries it across waits. */
@@ -55,7 +42,7 @@ export interface Task {
   names: Names;
   step?: Step;
   /** The try of that step. It is abandoned once it has failed or was cancelled. */
-  attempt?: { isAbandoned: boolean };
+  attempt?: { isAbandoned: boolean; changedAt?: string | null };
   saga?: Saga;
   /** The task in which the step was called. */
   outer?: Task;
@@ -64,7 +51,12 @@ export interface Task {
 export interface Saga {
   scope: Scope;
   hasUndos: boolean;
+  /** Its steps that have undos. A stored program has not listed them. */
+  steps?: Step[];
+  /** The result of its function. */
+  work?: unknown;
   hasEnded: boolean;
+  outer?: Saga;
   /** The outermost saga around it, which decides whether its steps stay done. */
   outermost?: Saga;
   /** The ids of the keyed steps that it may still undo. */
@@ -80,7 +72,12 @@ export interface RetryPolicy {
   attempts: number;
   backoff: number;
   most: number;
+  /** Whether the author has chosen the number of attempts. */
+  isLimited?: boolean;
 }
+
+/** The manifest's `hosts`. */
+export type Hosts = Record<string, { idempotent: boolean; keyLifetime?: string } | undefined>;
 
 /** The validated options of a step. Durations are in milliseconds. */
 export interface StepOptions {
@@ -101,6 +98,8 @@ export interface StepOptions {
 export interface Step {
   /** Empty for a request outside steps. */
   name: string;
+  /** The label of a method, if this only stands for that in a question to an operator. */
+  method?: string;
   id: string;
   /** The number of times that its keys were renewed. */
   generation: number;
@@ -117,6 +116,12 @@ export interface Step {
   /** Whether it has completed although all its writes were refused. */
   hasNoEffect?: boolean;
   isUndo?: boolean;
+  /** Whether a saga needs its end, so that nothing can handle a failure. */
+  mustFinish?: boolean;
+  /** The scope around a step with an undo, which is a shield while the step may have acted. */
+  whole?: Scope;
+  /** Its execution, if that has outlasted a cancellation. */
+  work?: Promise<unknown>;
   /** The saga that has its undo. */
   saga?: Saga;
   /** When an earlier execution of a keyed step began whose writes were not all stored. */
@@ -126,25 +131,11 @@ export interface Step {
   /** Whether a keyed step has stopped storing its journal at each write. */
   hasLongLog?: boolean;
   hasBackedOff?: boolean;
-  /** In a method without a caller: what it may change, as it was at its start, and whether it has fetched an access token. */
-  before?: Surroundings;
-  hasToken?: boolean;
-  /** Set while it runs again although it had completed before its method failed. `vm/src/tasks/turn/methods/fields.rs` reads it. */
-  repetition?: { retry: Retry; changes: Changes | undefined; resumes: number };
   /** The script's function, if `body` only wraps it. Errors name its line. */
   source?: unknown;
   promise?: Promise<unknown>;
   scope?: Scope;
   shield?: Scope;
-  /** As in `Names`, for its inner steps in all tries. */
-  readOnly?: Map<string, number>;
-  /** What its tries have done. */
-  journal?: Journal;
-  /** The journal that an earlier execution has left, until this one begins. */
-  storedJournal?: StoredJournal;
-  /** The values that the enclosing step drew before it, and the last try of that step which has called it. */
-  draws?: Draws;
-  usedIn?: number;
 }
 
 export type Message = Record<string, unknown>;
@@ -170,8 +161,6 @@ export interface Outgoing {
   /** The name of its idempotency header, and the value if a package has generated that. */
   keyHeader?: string;
   libraryKey?: string;
-  /** Set once it has been compared. */
-  identity?: Identity;
   send(message: unknown, options: object): Promise<unknown>;
 }
 

@@ -4,7 +4,7 @@ import { textOf } from "./contents.ts";
 import { misuse } from "./errors.ts";
 import { recordStep } from "./progress/steps.ts";
 import type { Saga, Step } from "./records.ts";
-import { mayHaveActed } from "./retries/journal.ts";
+import { mayHaveActed } from "./retries/effects.ts";
 import { progressOf } from "./retries/storage.ts";
 import type { StoredJournal } from "./retries/storage.ts";
 import { convertLog } from "./stored.ts";

@@ -1,6 +1,6 @@
 // The meaning of the statuses and errors with which a request can end.
 
-import type { Message, Outcome } from "./records.ts";
+import type { Message, Outcome, Step } from "./records.ts";
 
 /** What an answer proves about its request. */
 export type Meaning =
@@ -16,18 +16,15 @@ export type Meaning =
   /** An earlier attempt may have had an effect, and no later one will tell. */
   | "inconclusive";
 
-/** The meanings for a first attempt, and for one that follows an attempt in doubt. Any other 4xx is a refusal, and any other 5xx is transient. */
+/**
+ * The meanings for a first attempt, and for one that follows an attempt in doubt. Any other 4xx is a refusal of a first attempt,
+ * and proves nothing after one in doubt. Any other 5xx is transient.
+ */
 const STATUSES: Record<number, [first: Meaning, resent: Meaning]> = {
-  400: ["refused", "inconclusive"],
   401: ["unauthorized", "unauthorized"],
   403: ["unauthorized", "unauthorized"],
-  404: ["refused", "inconclusive"],
-  405: ["refused", "inconclusive"],
   408: ["transient", "transient"],
   409: ["refused", "transient"],
-  410: ["refused", "inconclusive"],
-  412: ["refused", "inconclusive"],
-  422: ["refused", "inconclusive"],
   423: ["refused", "transient"],
   425: ["transient", "transient"],
   429: ["throttled", "throttled"],
@@ -49,12 +46,37 @@ const CODE_IN_BODY = /(?:"(?:__type|reason)":\s*"(?:[\w.]*#)?|<Code>)(\w+)/;
 const REUSED_KEY = /idempotency_error|idempoten[^"]*(used|mismatch)/i;
 const REPLAY_HEADER = /^(x-)?idempoten(t|cy)-replayed$/i;
 
+const EXCERPT_MAX = 200;
+
 function bodyOf({ body }: Message): string {
   return typeof body === "string" ? body : (JSON.stringify(body) ?? "");
 }
 
-/** Returns whether a response with status 400 or 403 only asks the client to slow down. */
+/** Returns the start of a response's body in parentheses, for an operator. */
+export function excerptOfBody(answer: Message): string {
+  const text = bodyOf(answer).slice(0, 4 * EXCERPT_MAX).replace(/\s+/g, " ").trim();
+  return text === "" ? "" : ` (${text.length > EXCERPT_MAX ? `${text.slice(0, EXCERPT_MAX)}…` : text})`;
+}
+
+/** A gateway may add `Retry-After` to any 5xx, so there it proves nothing. */
+export function asksForRetry({ status, headers }: Message): boolean {
+  const asks = ([name, value]: [string, unknown]): boolean =>
+    name === "retry-after" ? (status as number) < 500 : name.endsWith("-should-retry") && value === "true";
+  return Object.entries(headers ?? {}).some(asks);
+}
+
+export function isDeclinedPayment(answer: Message): boolean {
+  return (answer.status as number) >= 400 && /declin/i.test(bodyOf(answer));
+}
+
+/** Returns whether a refusal is about this request. Any other may be about a key, a balance or a limit, and so hit all runs. */
+export function isDefinite(answer: Message | null, step: Step): boolean {
+  return answer !== null && (answer.status === 422 || isDeclinedPayment(answer) || (answer.status === 402 && step.options.undo !== undefined));
+}
+
+/** Returns whether a response with a status below 500 only asks the client to slow down. */
 export function isThrottled(answer: Message): boolean {
+  if ((answer.status as number) < 500 && asksForRetry(answer)) return true;
   if (answer.status !== 400 && answer.status !== 403) return false;
   const headers = (answer.headers ?? {}) as Message;
   if (answer.status === 403 && (headers["retry-after"] !== undefined || headers["x-ratelimit-remaining"] === "0")) return true;
@@ -80,7 +102,7 @@ export function isKeySpent(outcome: Outcome | undefined): boolean {
 
 export function meaningOf(status: number, isResent: boolean): Meaning {
   if (status < 400) return "success";
-  return STATUSES[status]?.[isResent ? 1 : 0] ?? (status >= 500 ? "transient" : "refused");
+  return STATUSES[status]?.[isResent ? 1 : 0] ?? (status >= 500 ? "transient" : isResent ? "inconclusive" : "refused");
 }
 
 /** Returns whether a service has refused a request itself, as opposed to failing to answer. */

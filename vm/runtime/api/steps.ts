@@ -3,16 +3,17 @@
 import { copyOf } from "./contents.ts";
 import { unfinished } from "./ends.ts";
 import { dismiss, kindOf, mark, misuse } from "./errors.ts";
-import { endUse, identify } from "./names.ts";
+import { identify } from "./names.ts";
 import { readOptions, readStepOptions, requireFunction, requireOption } from "./options.ts";
 import { noteCopy } from "./progress/changes.ts";
+import { askAboutDoubles, watchChanges } from "./progress/doubles.ts";
 import { noteError, progressOf } from "./progress/record.ts";
-import { askAboutDoubled, reach } from "./progress/retries.ts";
+import { reach } from "./progress/retries.ts";
 import { beginStep, restoreStep } from "./progress/steps.ts";
 import type { Names, Step, Task } from "./records.ts";
 import { claim, exclusively, load } from "./results.ts";
 import { execute, innerStep } from "./retries/index.ts";
-import { addUndo } from "./sagas.ts";
+import { addUndo, executeWhole } from "./sagas.ts";
 import { countUse, currentTask, earnTurn, scheduler } from "./tasks.ts";
 
 const NAME_LENGTH_MAX = 200;
@@ -32,6 +33,7 @@ async function withFallback(step: Step, promise: Promise<unknown>): Promise<unkn
     dismiss(error);
     if (step.caller.frame.progress) noteError(error, step.id);
     // A step that gives up and throws has decided to fail.
+    if (!step.options.otherwise) throw mark(error, "refusal", step.caller.frame);
     step.fallback = [await step.options.otherwise!(mark(error, "refusal", step.caller.frame))];
     return step.fallback[0];
   }
@@ -40,16 +42,15 @@ async function withFallback(step: Step, promise: Promise<unknown>): Promise<unkn
 function perform(step: Step): Promise<unknown> {
   const { caller, options } = step;
   if (options.undo) addUndo(step, caller.saga!);
-  // A recorded result ends the step at once, so the next one does not begin together with it.
   if (step.state !== "new") {
     earnTurn();
-    void Promise.resolve().then(() => endUse(step, true));
+    if (step.fallback) return Promise.resolve(step.fallback[0]);
+    if (step.state === "completed") return Promise.resolve(copyOf(step.value));
+    if (step.state === "refused") return Promise.reject(step.value);
   }
-  if (step.fallback) return Promise.resolve(step.fallback[0]);
-  if (step.state === "completed") return Promise.resolve(copyOf(step.value));
-  if (step.state === "refused") return Promise.reject(step.value);
   if (caller.frame.progress) beginStep(caller.frame.progress, step);
-  const promise = options.otherwise ? withFallback(step, execute(step)) : execute(step);
+  const work = options.undo && !caller.step ? executeWhole(step) : execute(step);
+  const promise = options.otherwise || options.retry?.isLimited ? withFallback(step, work) : work;
   // The script may change a result that an enclosing step or an undo needs later.
   return caller.step || options.undo ? handOut(promise) : promise;
 }
@@ -86,8 +87,9 @@ async function performAgain(step: Step): Promise<unknown> {
   await restoreStep(progress, step);
   const hasChangedFields = step.state === "completed" && progress.record.entries.get(step.id)?.hasChangedFields;
   const value = await perform(step);
+  if (step.wasCompleted) watchChanges(progress.retry!);
   if (hasChangedFields) noteCopy(progress, value);
-  return value;
+  return step.hasFirstResult ? copyOf(step.value) : value;
 }
 
 export function step(name: string, body: () => unknown, given?: object): Promise<unknown> {
@@ -107,10 +109,10 @@ export function step(name: string, body: () => unknown, given?: object): Promise
   const progress = progressOf(caller.frame);
   if (progress?.retry && options.key !== undefined) {
     reach(progress, fresh.id);
-    if (progress.retry.doubled) return (fresh.promise = askAboutDoubled(progress.retry, fresh).then(() => performOnce(caller, fresh)));
+    if (progress.retry.doubles) return (fresh.promise = askAboutDoubles(progress.retry, fresh).then(() => performOnce(caller, fresh)));
   }
   if (options.key !== undefined) return (fresh.promise = performOnce(caller, fresh));
-  const own = recordOf(caller, fresh);
+  const own = caller.step ? recordOf(caller, fresh) : fresh;
   return (own.promise = progress?.retry && own === fresh ? performAgain(own) : perform(own));
 }
 
@@ -121,10 +123,10 @@ export function forEach(items: Iterable<unknown>, body: (item: unknown, index: n
   requireOption(Number.isInteger(concurrency), "concurrency", "an integer");
   const caller = currentTask();
   const id = `${caller.names.id}\0\0${countUse(caller.names, "")}`;
-  const batch = { outer: caller.names, taken: new Set<string>() };
+  const batch = true;
   const runItem = (item: unknown, index: number): unknown => {
     const names: Names = { id: `${id}\0${index}`, batch };
-    return runtime.runIn(scheduler("beginTask", { ...caller, names }, "plain"), () => body(item, index));
+    return runtime.runIn(scheduler("beginTask", { ...caller, names }, "plain"), () => (names.work = body(item, index)));
   };
   // The first items all start in one job, which must fit into a turn. Once it is long, the others get jobs of their own.
   let hasThrown = false;

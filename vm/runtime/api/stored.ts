@@ -3,11 +3,13 @@
 //
 // A log does not identify its requests exactly, so no recorded answer is reused. An operator decides about each further write of the
 // step, and one that is resent unchanged has its first key.
+//
+// It also reads the flags and lists in which stored programs record the waits for their requests.
 
 import { withText } from "./contents.ts";
 import { labelOf } from "./operator.ts";
 import type { Outcome, Outgoing, Step } from "./records.ts";
-import type { Draws, Journal, Try } from "./retries/records.ts";
+import type { Draws, Journal, Request, Try, Wait } from "./retries/records.ts";
 import { scheduler } from "./tasks.ts";
 
 /** A date in ISO 8601, also in a URL, or the seconds or milliseconds since 1970. */
@@ -37,6 +39,20 @@ export interface WithLog {
 
 export interface LoggedWrite extends Pick<LoggedRequest, "kind" | "text" | "key" | "isReported"> {
   effect: "none" | "done" | "unknown";
+}
+
+declare module "./retries/records.ts" {
+  interface Journal {
+    /** The writes that a stored program has made in this step, and that no try has reached since. */
+    loggedWrites?: LoggedWrite[];
+    /** The UUIDs that it has generated, in order. */
+    loggedUuids?: (string | undefined)[];
+  }
+
+  interface Try {
+    /** Its position in the journal's `loggedUuids`. */
+    uuidCount?: number;
+  }
 }
 
 function toLoggedWrite({ kind, text, key, state, outcome, doubtSince, isReported }: LoggedRequest): LoggedWrite {
@@ -103,4 +119,23 @@ export function reportLoggedWrites(step: Step, { loggedWrites = [] }: Journal): 
     write.isReported = true;
     scheduler("report", "open-call", labelOf(step), `${write.kind} may have taken effect`, write.key);
   }
+}
+
+type FlaggedRequest = Request & { isAborted?: boolean; isUnseen?: boolean; isWithdrawn?: boolean };
+type ListingTry = Try & { missed?: Request[]; retried?: Request[]; cancelled?: Request[] };
+
+export function convertWait({ isAborted, isUnseen, isWithdrawn }: FlaggedRequest): Wait | undefined {
+  if (isAborted || isUnseen) return { is: "missed", reason: isAborted ? "aborted" : "unseen" };
+  return isWithdrawn ? { is: "withdrawn" } : undefined;
+}
+
+export function convertWaits(current: ListingTry): Request[] | undefined {
+  if (!(current.missed ?? current.retried ?? current.cancelled)) return undefined;
+  const { missed = [], retried = [], cancelled = [] } = current;
+  for (const request of cancelled) request.wait ??= convertWait(request) ?? { is: "cancelled" };
+  for (const request of missed) {
+    const wait = convertWait(request);
+    request.wait ??= wait?.is === "missed" ? wait : { is: "missed", reason: wait ? "withdrawn" : "failure" };
+  }
+  return (current.givenUp = [...new Set([...retried, ...cancelled, ...missed])]);
 }

@@ -45,13 +45,6 @@ export function countUse(names: Pick<Names, "counts">, name: string): number {
   return count;
 }
 
-/** Returns whether a name that is new in an item of `forEach` was used before that loop. */
-export function isUsedOutside({ batch }: Names, name: string): boolean {
-  if (!batch || batch.taken.has(name)) return false;
-  batch.taken.add(name);
-  return countUse(batch.outer, name) > 0 || isUsedOutside(batch.outer, name);
-}
-
 /** Returns the id of a request outside steps. It does not depend on the order of requests with other labels. */
 export function nextRequestId(names: Names, label: string): string {
   const counts = (names.requests ??= new Map());
@@ -67,7 +60,12 @@ export function nextRequestId(names: Names, label: string): string {
 /** Returns the text that identifies the instance in all its runs. A child has a new key after a restore, but not a new cause. */
 export function instanceId(): string {
   const address = String(scheduler("address", "self"));
-  return address.includes("/~") ? `${address.split("/", 1)[0]}\0${runCause()}` : address;
+  return isChild(address) ? `${address.split("/", 1)[0]}\0${runCause()}` : address;
+}
+
+/** Only the shard can give an instance a key that begins with `~`. */
+export function isChild(address = String(scheduler("address", "self"))): boolean {
+  return address.includes("/~");
 }
 
 function runCause(): string {

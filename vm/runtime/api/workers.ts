@@ -1,20 +1,24 @@
 // `workflow` and `actor`, and the functions through which the scheduler enters their code.
 
-import { beginRun, finishRun, reportUnfinished } from "./ends.ts";
-import { isBug, isCalledBug, isCancellation, misuse, suspendTurn } from "./errors.ts";
+import { isDisputed, isGuess, needsFix, stop } from "./answers.ts";
+import { beginRun, finishRun, finishWork, noteFailedMethod } from "./ends.ts";
+import { isBug, isCalledBug, isCancellation, misuse } from "./errors.ts";
 import { takeFormerMethods } from "./formerly.ts";
 import { readOptions, requireFunction, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
 import { noteFieldsAtFailure } from "./progress/changes.ts";
+import { noteChangesAtFailure } from "./progress/doubles.ts";
 import "./progress/draws.ts";
 import { noteFailure, progressOf } from "./progress/record.ts";
 import { beginRetry, endRetry } from "./progress/retries.ts";
+import type { Task } from "./records.ts";
+import { hasOpenEffects } from "./retries/index.ts";
 import { readRevert } from "./reverts.ts";
 import type { Revert } from "./reverts.ts";
 import { never } from "./sagas.ts";
 import { accept, isTick, open, watchCall } from "./schedules.ts";
 import type { Tick } from "./schedules.ts";
-import { currentTask, existingTask, scheduler } from "./tasks.ts";
+import { currentTask, existingTask, isChild, scheduler } from "./tasks.ts";
 import { isSchema, validate } from "./validation.ts";
 import type { Schema } from "./validation.ts";
 
@@ -86,6 +90,11 @@ function invoke(method: Body, receiver: unknown, args: unknown[], schemas: (Sche
   return checked instanceof Promise ? checked.then(all => method.apply(receiver, all)) : method.apply(receiver, checked);
 }
 
+/** Returns whether an error must not reach a caller, or the end of the run, because it rests on a guess about an answer. */
+function isUndecided(error: unknown, task: Task | undefined, hasCaller: boolean): boolean {
+  return (isGuess(error, task) && (scheduler("callerHasUndos") || (task !== undefined && hasOpenEffects(task.frame)))) || (!hasCaller && isDisputed(error, task));
+}
+
 async function runWorkflow(method: Body, receiver: unknown, input: unknown, { schemas }: Definition): Promise<unknown> {
   beginRun();
   try {
@@ -93,24 +102,36 @@ async function runWorkflow(method: Body, receiver: unknown, input: unknown, { sc
     const result = await invoke(method, receiver, [input], schemas.run, true);
     return finishRun(result);
   } catch (error) {
-    if (isBug(error, existingTask()?.frame) && suspendTurn(error)) return never();
-    if (!isCancellation(error)) reportUnfinished(false);
+    const task = existingTask();
+    if ((needsFix(error, task) || isUndecided(error, task, isChild())) && stop(error, task)) return never();
+    if (!isCancellation(error)) finishWork();
     throw error;
   }
 }
 
 /** A bug after a request suspends a handler, because its caller could not tell what has been done. */
 function suspendAfterRequest(error: unknown): Promise<never> {
-  const frame = existingTask()?.frame;
+  const task = existingTask();
+  if (!task) return failMethod(error);
+  const { frame } = task;
   // A method that has only passed a call on has nothing half done, and must not let one bad argument stop its actor.
-  const hasPassedOn = frame?.writes === 1 && isCalledBug(error);
+  const hasPassedOn = frame.writes === 1 && isCalledBug(error);
   // A resume would not send a refused write again.
-  const isAllRefused = frame?.refusedWrites !== undefined && frame.refusedWrites === frame.writes && !frame.isRejected;
-  const isHalfDone = frame?.hasRequests && !hasPassedOn && !isAllRefused;
-  if (isHalfDone && isBug(error, frame) && suspendTurn(error)) return never();
-  if (frame?.progress) {
-    noteFailure(frame.progress, error);
-    noteFieldsAtFailure(frame.progress);
+  const isAllRefused = frame.refusedWrites !== undefined && frame.refusedWrites === frame.writes && !frame.isRejected;
+  const isHalfDone = frame.hasRequests && !hasPassedOn && !isAllRefused;
+  if (((isHalfDone && needsFix(error, task)) || isUndecided(error, task, !frame.progress)) && stop(error, task)) return never();
+  return failMethod(error);
+}
+
+function failMethod(error: unknown): never {
+  const { frame } = currentTask();
+  const progress = progressOf(frame);
+  scheduler("failMethod", error, isBug(error, frame));
+  if (progress) {
+    noteFailedMethod(error);
+    noteFailure(progress, error);
+    noteChangesAtFailure(progress);
+    noteFieldsAtFailure(progress);
   }
   throw error;
 }
@@ -127,10 +148,6 @@ export function allMethodsFinished(): boolean {
   return unfinished.size === 0;
 }
 
-export function keepChanges(): void {
-  scheduler("keepChanges");
-}
-
 runtime.run = function run(body: Body, input: unknown): unknown {
   return runtime.runIn(runtime.newScope(), () => runWorkflow(body, undefined, input, body[DEFINITION]));
 };
@@ -140,10 +157,17 @@ runtime.handle = function handle(instance: Instance, name: string, tick: Tick | 
   if (definition.isWorkflow && name === "run") return runWorkflow(instance.run as Body, instance, args[0], definition);
   const isDue = isTick(tick);
   if (isDue && !accept(tick)) return undefined;
-  const result = invoke(instance[name] as Body, instance, args, isDue ? undefined : definition.schemas[name], false);
+  let result: unknown;
+  try {
+    result = invoke(instance[name] as Body, instance, args, isDue ? undefined : definition.schemas[name], false);
+  } catch (error) {
+    failMethod(error);
+  }
   if (isDue) watchCall(tick, result);
   // An async wrapper would be younger than the handler, so a cancellation would end it before the handler's undos.
   if (!(result instanceof Promise)) return result;
+  const task = existingTask();
+  if (task) task.frame.work = result;
   const guarded = result.catch(suspendAfterRequest);
   return definition.isWorkflow ? track(guarded) : guarded;
 };

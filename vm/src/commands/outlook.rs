@@ -73,8 +73,10 @@ impl ControlCode {
         let mut around = self.blocks_around(layout, one).into_iter().rev();
         around.find(|it| {
             let block = self.block(*it);
-            matches!(block.kind, BlockKind::Loop | BlockKind::Each { .. })
-                && (block.start..block.end).contains(&other)
+            matches!(
+                block.kind,
+                BlockKind::Loop | BlockKind::Each { .. } | BlockKind::Items { .. }
+            ) && (block.start..block.end).contains(&other)
         })
     }
 

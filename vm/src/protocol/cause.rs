@@ -11,11 +11,31 @@ pub struct Cause {
     /// The same for every repetition of the message.
     pub id: [u8; 16],
     /// 0 if the sender never repeats the message after a failure. Otherwise it starts at 1 and counts those
-    /// repetitions, which renew the keys of the steps that the failure has undone.
+    /// repetitions, which renew the keys of the steps that the failure has undone. Its highest bit is a flag.
     pub generation: u32,
 }
 
 impl Cause {
+    /// Set if the sender waits for the outcome inside a saga, which a failure would undo.
+    const HAS_UNDOS: u32 = 1 << 31;
+
+    /// Returns the cause of a call or a child whose failure may undo a saga.
+    pub(crate) const fn with_undos(id: [u8; 16]) -> Cause {
+        Cause {
+            id,
+            generation: Cause::HAS_UNDOS,
+        }
+    }
+
+    pub(crate) const fn has_undos(self) -> bool {
+        self.generation & Cause::HAS_UNDOS != 0
+    }
+
+    /// Returns `generation` without its flag.
+    pub(crate) const fn repetitions(self) -> u32 {
+        self.generation & !Cause::HAS_UNDOS
+    }
+
     /// Returns the cause of a message that is not repeated after a failure.
     #[must_use]
     pub const fn new(id: [u8; 16]) -> Cause {

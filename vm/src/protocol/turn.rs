@@ -370,6 +370,8 @@ pub enum Note {
     Retrying(Vec<ScriptError>),
     /// No wait of the tree accepts the message, so the host must make it a dead letter.
     Unaccepted,
+    /// A write has succeeded at this host, about which the manifest says nothing.
+    UndeclaredHost(String),
 }
 
 /// The resources that a turn used.

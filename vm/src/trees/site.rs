@@ -125,6 +125,37 @@ impl Site<'_> {
         is_partial.then(|| Unresolved::new(UnresolvedKind::Interrupted, at, detail))
     }
 
+    /// Returns the entry for a step that is interrupted while it awaits a child, unless that child undoes its own steps.
+    pub(crate) fn awaited_child(self) -> Option<Unresolved> {
+        let step = self.step()?;
+        let code = &self.definition.code;
+        let child =
+            code.range(step.start..self.at)
+                .find_map(|(_, instruction)| match instruction {
+                    Instruction::ActorRun { block, worker, .. }
+                        if self.blocks().any(|it| {
+                            code.blocks
+                                .get(block.0 as usize)
+                                .is_some_and(|own| own.start == it.start)
+                        }) =>
+                    {
+                        self.program.definition(*worker)
+                    }
+                    _ => None,
+                })?;
+        let at = Site {
+            at: step.end,
+            ..self
+        }
+        .line();
+        let detail = format!(
+            "the child {} was running, and may have had an effect",
+            child.name
+        );
+        (child.is_async() || !self.program.may_undo(&child.name))
+            .then(|| Unresolved::new(UnresolvedKind::Interrupted, at, detail))
+    }
+
     /// Returns the entry for a branch that is abandoned while it waits at this position.
     pub(crate) fn abandoned(self, branch: &Branch) -> Option<Unresolved> {
         match &branch.wait {

@@ -2,7 +2,7 @@
 
 mod stored;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::Body;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
@@ -11,7 +11,7 @@ use cluster::record::DisplayStatus;
 use sandbox::{Address, ExternalServices, Namespace, Sandbox, Settings};
 use serde_json::{Value, json};
 use vm::migration::{AcceptedRisks, Plan};
-use vm::{BuildLimits, Data, Limits, Program, Source};
+use vm::{BuildLimits, Data, Limits, Program};
 
 const PRELUDE: &str = r#"
 import { actor, remote, saga, service, sleep, step, until, workflow } from "troupe";
@@ -68,8 +68,12 @@ fn address(text: &str) -> Address {
 }
 
 fn compile(script: &str) -> Program {
-    let source = Source::new("shop.js", [PRELUDE, script].concat());
-    let compiled = compiler::compile(&source, &BuildLimits::default());
+    let manifest = r#"{ "hosts": { "bank": { "idempotent": true } } }"#;
+    let files = BTreeMap::from([
+        ("shop.js".to_owned(), [PRELUDE, script].concat()),
+        ("troupe.project.json".to_owned(), manifest.to_owned()),
+    ]);
+    let compiled = compiler::compile_files("shop.js", &files, &BuildLimits::default());
     compiled.unwrap().program
 }
 
@@ -144,7 +148,7 @@ fn similar_requests_are_not_confused() {
 }
 
 #[test]
-fn the_end_of_a_run_reports_the_refund_that_it_cuts_off() {
+fn the_end_of_a_run_lets_a_refund_finish() {
     let mut shop = Shop::start(
         r#"
         const post = account => fetch("http://bank/", { method: "POST", headers: { account } }).then(response => response.json());
@@ -163,15 +167,8 @@ fn the_end_of_a_run_reports_the_refund_that_it_cuts_off() {
     );
     shop.send("withdraw");
     assert_eq!(shop.order().display_status(), DisplayStatus::Completed);
-    assert_eq!(shop.ledger(), "charge");
-    let problems =
-        query::overview::problems(shop.sandbox.state(), &Namespace::default(), None).unwrap();
-    let mut reports = problems.groups.iter().flat_map(|group| &group.examples);
-    assert!(
-        reports.any(|report| report.message.contains("withdraw")
-            && report.message.contains("not sent: POST http://bank/")),
-        "{problems:?}"
-    );
+    assert_eq!(shop.ledger(), "charge refund");
+    assert!(!shop.reports_a_problem());
 }
 
 const REWARDED_ORDER: &str = r#"

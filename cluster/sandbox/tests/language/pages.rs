@@ -162,6 +162,10 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ),
     ("W0036", "covered by the compiler's tests of portability"),
     ("W0037", "covered by the compiler's tests of portability"),
+    (
+        "E0363",
+        "only a stored program has it; covered by the released data",
+    ),
     ("W0038", "covered by the compiler's tests of portability"),
     ("W0039", "covered by the compiler's tests of portability"),
     ("W0040", "covered by the compiler's tests of portability"),

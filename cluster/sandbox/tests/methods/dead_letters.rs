@@ -185,13 +185,13 @@ export const Till = actor(class {
 
 impl Shop {
     /// Makes a method fail, and returns what it has performed.
-    fn fail(&mut self, method: &str) -> String {
+    pub(super) fn fail(&mut self, method: &str) -> String {
         self.sandbox.services_mut().refused = vec!["last", "card"];
         self.send(&format!("Till/{method}"), method);
         self.performed()
     }
 
-    fn retry_days_later(&mut self) -> String {
+    pub(super) fn retry_days_later(&mut self) -> String {
         self.wait(3 * 24 * 60 * MINUTE_MS);
         let letters = query::dead_letters(self.sandbox.state(), 0, 10).unwrap();
         assert_eq!(letters.len(), 1, "{letters:?}");
@@ -200,7 +200,7 @@ impl Shop {
         self.performed()
     }
 
-    fn fix_and_retry(&mut self) -> String {
+    pub(super) fn fix_and_retry(&mut self) -> String {
         self.sandbox.services_mut().refused.clear();
         self.retry_days_later()
     }
@@ -299,7 +299,6 @@ fn a_retry_asks_before_it_may_repeat_or_lose_a_write() {
 fn a_retry_reports_what_the_changed_fields_do_to_it() {
     let mut shop = Shop::new(Rules::Current, SCRIPT);
     for (method, report) in [
-        ("pushing", "repeated changes"),
         ("aliasing", "the copy of an object"),
         ("guarded", "without reaching"),
     ] {

@@ -32,26 +32,23 @@ export const Desk = actor(class {
 });
 export const SignIn = actor(class {
   misses = 0;
-  kept() { this.misses += 1; keepChanges(); throw new FinalError("wrong"); }
-  discarded() { this.misses += 10; throw new FinalError("wrong"); }
-  broken() { this.misses += 100; keepChanges(); this.missing.field; }
+  kept() { this.misses += 1; throw new FinalError("wrong"); }
+  plain() { this.misses += 10; throw new Error("wrong"); }
+  broken() { this.misses += 100; this.missing.field; }
   async report() { await bank.pay(String(this.misses)); }
 });
 "#;
 
 #[test]
-fn a_method_finishes_or_is_reported_with_its_requests() {
+fn a_method_finishes_its_requests_or_is_reported() {
     let mut shop = Shop::new(Rules::Current, SCRIPT);
-    for (ending, performed) in [("wait", "refund"), ("return", ""), ("fail", "")] {
+    for ending in ["wait", "return", "fail"] {
         let instance = format!("Order/{ending}");
         shop.start(&instance, ending);
         shop.send(&instance, "withdraw");
-        assert_eq!(shop.performed(), performed);
+        assert_eq!(shop.performed(), "refund");
         assert_ne!(shop.status(&instance), "waiting");
-        assert_eq!(
-            shop.notes(&instance).contains("not sent: Bank.pay"),
-            performed.is_empty()
-        );
+        assert_eq!(shop.notes(&instance), "");
     }
     for (instance, undoes) in [("Order/cancelled", true), ("Order/killed", false)] {
         shop.start(instance, "wait");
@@ -62,12 +59,12 @@ fn a_method_finishes_or_is_reported_with_its_requests() {
 }
 
 #[test]
-fn keep_changes_applies_only_to_deliberate_errors() {
+fn a_method_keeps_its_changes_unless_the_engine_has_thrown() {
     let mut shop = Shop::new(Rules::Current, SCRIPT);
-    for method in ["kept", "discarded", "broken", "report"] {
+    for method in ["kept", "plain", "broken", "report"] {
         shop.send("SignIn/1", method);
     }
-    assert_eq!(shop.performed(), "1");
+    assert_eq!(shop.performed(), "11");
     assert_eq!(
         query::dead_letters(shop.sandbox.state(), 0, 10)
             .unwrap()
@@ -97,5 +94,69 @@ fn a_method_that_cannot_succeed_becomes_a_dead_letter_and_frees_its_actor() {
         let letters = query::dead_letters(shop.sandbox.state(), 0, 10).unwrap();
         assert!(format!("{letters:?}").contains(reason), "{letters:?}");
         assert_eq!(shop.status("Desk/1"), "waiting");
+    }
+}
+
+#[test]
+fn the_batch_of_a_package_is_sent_or_reported() {
+    let script = r#"
+        import { service, workflow } from "troupe";
+        import { later } from "batch";
+        export const Order = workflow(async input => {
+          const [kind, seconds] = input.split(" ");
+          later(kind, () => void service("Bank").pay("batch"), seconds * 1000);
+        });"#;
+    let package = "export const later = (kind, flush, delay) => (kind === 'once' ? setTimeout(flush, delay) : setInterval(flush, delay));";
+    let manifest = r#"{ "name": "batch", "type": "module" }"#;
+    let files = [
+        ("shop.js", script),
+        ("node_modules/batch/package.json", manifest),
+        ("node_modules/batch/index.js", package),
+    ];
+    let files = files.map(|(name, text)| (name.to_owned(), text.to_owned()));
+    let files = std::collections::BTreeMap::from(files);
+    let compiled = compiler::compile_files("shop.js", &files, &BuildLimits::default());
+    let mut shop = Shop::of(&compiled.unwrap().program);
+    for (at, (input, performed)) in [
+        ("once 10", "batch"),
+        ("every 10", "batch"),
+        ("once 45", ""),
+        ("every 45", ""),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let instance = format!("Order/{at}");
+        shop.start(&instance, input);
+        assert_eq!(
+            [shop.performed(), shop.status(&instance)],
+            [performed, "completed"],
+            "{input}"
+        );
+        let is_reported = shop.notes(&instance).contains("a timer of a package");
+        assert_eq!(is_reported, performed.is_empty(), "{input}");
+    }
+}
+
+#[test]
+fn a_failed_step_is_reported_unless_it_is_awaited_later() {
+    let script = r#"
+        async function audit(isAwaited) {
+          const work = step("audit", () => bank.pay("audit"));
+          await sleep("1s");
+          if (isAwaited) await work.catch(() => {});
+        }
+        export const Order = workflow(input => audit(input === "awaited"));
+        export const Desk = actor(class { awaited() { return audit(true); } forgotten() { return audit(false); } });"#;
+    let mut shop = Shop::new(Rules::Current, script);
+    shop.sandbox.services_mut().refused = vec!["audit"];
+    for form in ["awaited", "forgotten"] {
+        let instances = ["Order", "Desk"].map(|name| format!("{name}/{form}"));
+        shop.start(&instances[0], form);
+        shop.send(&instances[1], form);
+        for instance in instances {
+            let is_reported = shop.notes(&instance).contains("nothing awaits it");
+            assert_eq!(is_reported, form == "forgotten", "{instance}");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 mod called_bugs;
 mod dead_letters;
+mod doubles;
 mod ends;
 mod stored;
 
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 use vm::{BuildLimits, Data, Limits, Source};
 
 const PRELUDE: &str = r#"
-import { FinalError, actor, allMethodsFinished, cancel, forEach, keepChanges, remote, saga, schedule, service, sleep, step, until, workflow } from "troupe";
+import { FinalError, actor, allMethodsFinished, cancel, forEach, remote, saga, schedule, service, sleep, step, until, workflow } from "troupe";
 const bank = service("Bank");
 "#;
 const RULES: [Rules; 2] = [Rules::Current, Rules::Stored];
@@ -64,7 +65,11 @@ struct Shop {
 
 impl Shop {
     fn new(rules: Rules, script: &str) -> Shop {
-        let source = Source::new("shop.js", [PRELUDE, script].concat());
+        let prelude = match rules {
+            Rules::Current => PRELUDE,
+            Rules::Stored => stored::PRELUDE,
+        };
+        let source = Source::new("shop.js", [prelude, script].concat());
         let program = match rules {
             Rules::Current => {
                 let compiled = compiler::compile(&source, &BuildLimits::default());
@@ -72,9 +77,13 @@ impl Shop {
             }
             Rules::Stored => stored::program(&source),
         };
+        Shop::of(&program)
+    }
+
+    fn of(program: &vm::Program) -> Shop {
         let mut sandbox = Sandbox::empty(Settings::default(), Bank::default()).unwrap();
         let names = Vec::from_iter(program.workers().map(|worker| worker.name.as_str()));
-        sandbox.deploy(&program, &names).unwrap();
+        sandbox.deploy(program, &names).unwrap();
         sandbox.disable_cache();
         Shop { sandbox, now_ms: 0 }
     }

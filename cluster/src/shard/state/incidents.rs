@@ -42,6 +42,16 @@ impl Records {
             .try_for_each(|error| self.add_error(record, ProblemKind::Retrying, error))
     }
 
+    pub(in crate::shard) fn add_undeclared_hosts(
+        &mut self,
+        record: &InstanceRecord,
+        hosts: &[String],
+    ) -> Result<(), ShardError> {
+        hosts.iter().try_for_each(|host| {
+            self.add_error(record, ProblemKind::UndeclaredHost, &Failure::new(host, ""))
+        })
+    }
+
     /// Replaces the error of the instance's labels.
     pub(in crate::shard) fn set_label_error(
         &mut self,

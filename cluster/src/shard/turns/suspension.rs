@@ -103,7 +103,9 @@ impl Workers {
         self.routing
             .resend_returned(&mut instance.record, &mut decision)?;
         instance.record.backoff_until_ms = Some(UNTIL_CAUGHT_UP);
-        instance.record.error = None;
+        let error = instance.record.error.take();
+        let is_at_request = self.routing.records.semantics.stops_at_requests()
+            && error.is_some_and(|it| it.code == vm::codes::RETRIES_EXHAUSTED.code);
         let has_steps = self
             .routing
             .program_of(&instance)?
@@ -111,6 +113,16 @@ impl Workers {
             .records_steps();
         let decision = match self.routing.records.kept_input(&instance.record)? {
             Some(KeptInput::Refusal) => Body::from_data(vm::Data::text(vm::reserved::REVIVED)),
+            Some(KeptInput::Reply) if has_steps && is_at_request => {
+                let reply = instance.record.retry_replies.first();
+                let message = reply.and_then(|reply| {
+                    let Intent::Reply(call) = reply.intent else {
+                        return None;
+                    };
+                    vm::HeldReply::message(call, decision.data().ok()?)
+                });
+                message.map_or(decision, Body::from_data)
+            }
             Some(KeptInput::Reply) if has_steps => {
                 let reply = instance.record.retry_replies.first_mut();
                 let message = reply.and_then(|reply| called_bugs::decide(reply, &decision));

@@ -185,6 +185,7 @@ impl Workers {
         if let Some(errors) = ran.remarks.retrying.take() {
             records.set_retrying(&instance.record, &errors)?;
         }
+        records.add_undeclared_hosts(&instance.record, &ran.remarks.undeclared_hosts)?;
         let held_calls = std::mem::take(&mut before.held_calls);
         let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
         let survivor = survivor(&facts, copy.as_deref(), instance.run.as_deref());

@@ -17,6 +17,18 @@ pub struct ProblemPage {
     /// The deployed workers that were compiled with unsafe rules, by name. Each is listed until its next deploy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsafe_workers: Vec<UnsafeWorker>,
+    /// The hosts that workers have written to, and that `hosts` in their manifests does not declare.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undeclared_hosts: Vec<UndeclaredHost>,
+}
+
+/// A host at which a write without a definite answer suspends its run, because it may not be safe to send it again.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct UndeclaredHost {
+    /// The name of the host, without a port.
+    pub host: String,
+    /// The worker that has written to it.
+    pub worker: String,
 }
 
 /// A deployed worker whose stored program has rules under which a retry can repeat a write.

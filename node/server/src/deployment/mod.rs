@@ -9,6 +9,7 @@ mod collection;
 mod compilations;
 mod concurrency;
 mod conversions;
+mod declared_hosts;
 mod follow;
 mod install;
 mod migrate;
@@ -40,6 +41,7 @@ use crate::gateway::{Gateway, GatewayError};
 pub use callers::CallerFindings;
 pub use collection::collect_programs;
 pub use conversions::accepted_risks;
+pub use declared_hosts::continue_declared_writes;
 pub use follow::{Followed, Moves, Reach, Target};
 pub use migrate::{Migration, MigrationOptions};
 pub use projects::is_same_file;
@@ -159,11 +161,9 @@ impl Deployment {
     fn check_supported(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
         let gateway = &self.gateway;
         for Deployed { file, program, .. } in programs {
-            // Until then, a tree would drop the messages that it now keeps, or be taken for a workflow.
-            let has_trees = program.workers().any(vm::WorkerDefinition::is_tree);
-            if has_trees && !gateway.supports(vm::Semantics::follows_tree_rules) {
-                let subject = format!("`{file}` has a command tree, which");
-                return Err(gateway.needs_upgrade(&subject));
+            // Until then, a tree would drop messages, and a step would call operations that other nodes lack.
+            if !gateway.supports(vm::Semantics::stops_at_requests) {
+                return Err(gateway.needs_upgrade(&format!("`{file}`")));
             }
             let budget = program
                 .workers()

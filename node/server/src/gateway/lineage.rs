@@ -166,6 +166,15 @@ impl Gateway {
         Ok(deployed.is_some_and(|it| is_imported_copy(program, &it, name.name())))
     }
 
+    /// Returns the program that a worker's name stands for now.
+    pub(crate) async fn deployed_program_of(
+        &self,
+        worker: &Address,
+    ) -> Result<Option<Arc<Program>>, GatewayError> {
+        self.deployed_program(worker, worker.name(), &Activations::new())
+            .await
+    }
+
     async fn deployed_program(
         &self,
         instance: &Address,

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use api::{
     ActivityMinute, ActivityPage, DeadLetterCounts, DeadLetterGroup, ProblemGroup, ProblemPage,
-    UnsafeWorker,
+    UndeclaredHost, UnsafeWorker,
 };
 use cluster::command::{Command, DismissRequest};
 use cluster::query::LetterFilter;
 use cluster::query::overview::{EXAMPLES_MAX, PROBLEMS_MAX, problem_id};
-use cluster::record::{Activity, ProblemKey, ProblemMember, WaitCounts};
+use cluster::record::{Activity, ProblemKey, ProblemKind, ProblemMember, WaitCounts};
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
 use vm::Semantics;
@@ -21,6 +21,14 @@ use crate::stored::workers::unsafe_worker;
 
 /// The maximum number of dead letter groups in a response.
 const LETTER_GROUPS_MAX: usize = 100;
+
+/// The problem groups of all shards.
+pub(crate) struct ProblemGroups {
+    /// The groups, largest first.
+    pub(crate) all: Vec<ProblemGroup>,
+    is_more: bool,
+    is_indexing: bool,
+}
 
 impl Gateway {
     /// Returns the largest groups of instances that need attention.
@@ -33,29 +41,67 @@ impl Gateway {
         worker: Option<&str>,
     ) -> Result<ProblemPage, GatewayError> {
         let worker = self.worker_name(namespace, worker)?;
+        let groups = self.problem_groups(namespace, worker.clone()).await?;
+        let (hosts, mut problems): (Vec<_>, Vec<_>) = (groups.all.into_iter())
+            .partition(|it| it.status == ProblemKind::UndeclaredHost.as_str());
+        let is_more = groups.is_more || problems.len() > PROBLEMS_MAX;
+        problems.truncate(PROBLEMS_MAX);
+        Ok(ProblemPage {
+            problems,
+            is_more,
+            indexing: groups.is_indexing,
+            unsafe_workers: self.unsafe_workers(namespace, worker.as_deref()).await?,
+            undeclared_hosts: self.undeclared_hosts(namespace, hosts).await?,
+        })
+    }
+
+    pub(crate) async fn problem_groups(
+        &self,
+        namespace: &Namespace,
+        worker: Option<String>,
+    ) -> Result<ProblemGroups, GatewayError> {
         let query = Problems {
             namespace: namespace.clone(),
-            worker: worker.clone(),
+            worker,
         };
         let shards = self.query_all(query, Semantics::indexes_instances).await?;
-        let indexing = shards.iter().any(|shard| shard.is_indexing);
-        let mut is_more = shards.iter().any(|shard| shard.is_more);
+        let is_indexing = shards.iter().any(|shard| shard.is_indexing);
+        let is_more = shards.iter().any(|shard| shard.is_more);
         let mut groups = BTreeMap::<ProblemKey, (u64, Vec<ProblemMember>)>::new();
         for group in shards.into_iter().flat_map(|shard| shard.groups) {
             let (instances, examples) = groups.entry(group.key).or_default();
             *instances += group.instances;
             examples.extend(group.examples);
         }
-        let mut problems: Vec<ProblemGroup> = groups.into_iter().filter_map(problem_view).collect();
-        problems.sort_by_key(|group| Reverse(group.instances));
-        is_more |= problems.len() > PROBLEMS_MAX;
-        problems.truncate(PROBLEMS_MAX);
-        Ok(ProblemPage {
-            problems,
+        let mut all: Vec<ProblemGroup> = groups.into_iter().filter_map(problem_view).collect();
+        all.sort_by_key(|group| Reverse(group.instances));
+        Ok(ProblemGroups {
+            all,
             is_more,
-            indexing,
-            unsafe_workers: self.unsafe_workers(namespace, worker.as_deref()).await?,
+            is_indexing,
         })
+    }
+
+    /// Leaves out the hosts that a later deploy has declared.
+    async fn undeclared_hosts(
+        &self,
+        namespace: &Namespace,
+        groups: Vec<ProblemGroup>,
+    ) -> Result<Vec<UndeclaredHost>, GatewayError> {
+        let mut hosts = Vec::new();
+        for ProblemGroup {
+            worker, code: host, ..
+        } in groups
+        {
+            let program = self
+                .deployed_program_of(&Address::bare(namespace.clone(), &worker)?)
+                .await?;
+            if !program.is_some_and(|it| compiler::declared_hosts(&it).contains_key(&host)) {
+                hosts.push(UndeclaredHost { host, worker });
+            }
+        }
+        hosts.sort_unstable();
+        Ok(hosts)
     }
 
     async fn unsafe_workers(

@@ -94,6 +94,31 @@ impl Gateway {
         self.admit(target, delivery, stamp, command).await.map(drop)
     }
 
+    /// Resumes a run on its own program with a decision, unless it has changed since `view`.
+    pub(crate) async fn decide(
+        &self,
+        view: &InstanceView,
+        decision: &serde_json::Value,
+    ) -> Result<(), GatewayError> {
+        let Some(suspension) = group::undecided_suspension(view) else {
+            return Ok(());
+        };
+        let request = ResumeRequest {
+            gateway: self.header(None, None)?,
+            target: view.address.clone(),
+            migration: None,
+        };
+        let stamp = request.gateway.stamp.clone();
+        let command = Command::DecideAt(request, self.decision_body(decision)?, suspension);
+        match self
+            .admit(&view.address, &Delivery::default(), stamp, command)
+            .await
+        {
+            Ok(_) | Err(GatewayError::Refused(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Turns a failed workflow into a suspended one, and does nothing to other runs.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use api::Outcome;
 use cluster::action::{RunEnded, TurnEvent};
 use cluster::outcome::Progress;
 use cluster::query::InstanceView;
-use cluster::record::{InstanceStatus, MessageFate, TurnOutcome, shown_status};
+use cluster::record::{Fact, InstanceStatus, MessageFate, TurnOutcome, shown_status};
 use cluster_raft::state_machine::events::{ShardEvent, Topic};
 use tokio::time::Instant;
 use transport::{Address, MessageId, RunId, ShardId};
@@ -190,7 +190,11 @@ impl Gateway {
         let mut event = listener.try_next();
         let mut consistency = listener.initial_consistency();
         loop {
-            if let Some(ShardEvent::Turn(turn)) = event {
+            // The record of the message tells whether a method that has failed was its own.
+            let is_failure = |it: &Fact| matches!(it, Fact::HandlerFailed(it) if it.is_dead_letter);
+            if let Some(ShardEvent::Turn(turn)) = event
+                && !turn.facts.iter().any(is_failure)
+            {
                 return Ok(Some(settled(&turn)));
             }
             let record = self

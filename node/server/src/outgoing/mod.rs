@@ -51,6 +51,8 @@ pub struct OutgoingClient {
     any: Pools,
     public_url: String,
     responses: BodyPool,
+    /// The port of this node, if it trusts its local clients.
+    trusting_port: Option<u16>,
 }
 
 impl OutgoingClient {
@@ -83,6 +85,7 @@ impl OutgoingClient {
             any: pool(AddressScope::Any),
             public_url,
             responses: BodyPool::new(usize::MAX),
+            trusting_port: None,
         }
     }
 
@@ -92,12 +95,29 @@ impl OutgoingClient {
         OutgoingClient { responses, ..self }
     }
 
+    /// Makes the requests to this node's own port count as forwarded, because a worker may fetch a URL for anyone.
+    #[must_use]
+    pub fn with_trusting_port(self, trusting_port: Option<u16>) -> OutgoingClient {
+        OutgoingClient {
+            trusting_port,
+            ..self
+        }
+    }
+
     fn pools_for(&self, request: &HttpRequest, url: &Url) -> Result<&Pools, HttpError> {
         Ok(match self.egress.check(&request.namespace, url)? {
             AddressScope::Public => &self.public,
             AddressScope::Private => &self.private,
             AddressScope::Any => &self.any,
         })
+    }
+
+    /// An unsecured node trusts its own user, but not the workers that run as that user.
+    fn mark_as_forwarded(&self, url: &Url, headers: &mut hyper::HeaderMap) {
+        if self.trusting_port.is_some() && url.port_or_known_default() == self.trusting_port {
+            let via = hyper::header::HeaderValue::from_static("1.1 troupe");
+            headers.append(hyper::header::VIA, via);
+        }
     }
 
     /// Sends a request and follows its redirects.
@@ -131,7 +151,8 @@ impl OutgoingClient {
             };
             let pools = self.pools_for(request, &url).map_err(failed)?;
             let pool = pools.select(options.is_standard && url.scheme() == "https");
-            let message = message(&url, &hop)?;
+            let mut message = message(&url, &hop)?;
+            self.mark_as_forwarded(&url, message.headers_mut());
             let response = if options.is_at_most_once {
                 body::within(options, pool.send_once(message)).await
             } else {

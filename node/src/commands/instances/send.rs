@@ -92,10 +92,7 @@ pub(super) fn check_outcome(
         ![vm::codes::FAILED_BY_SCRIPT.code, vm::CANCELLED].contains(&error.code.as_str());
     let is_named = outcome.is_some_and(|outcome| outcome.dead_letter.is_some());
     if is_undone && !is_named && message.is_some_and(|message| has_failed(client, message)) {
-        bail!(
-            "{failure}\nhint: the turn was rolled back and the message is now a dead letter; see `troupe \
-             dead-letters list`"
-        );
+        bail!("{failure}\nhint: the message is now a dead letter; see `troupe dead-letters list`");
     }
     bail!(failure)
 }

@@ -119,3 +119,17 @@ fn an_open_node_trusts_the_clients_of_a_proxy() {
     let identity = get(&cluster.any().http(), "/v1/whoami", &TUNNEL).expect(200);
     assert_eq!(identity.body["may"], json!(["admin"]));
 }
+
+#[test]
+fn a_worker_that_fetches_its_own_node_counts_as_a_proxy() {
+    let cluster = start("http_allow = [\"*\"]\n");
+    let preview = "import { actor } from 'troupe';
+        export const Preview = actor(class { async load(url) { return (await fetch(url)).status; } });";
+    cluster.deploy(&[("preview.js", preview)]);
+    let message = json!({ "type": "load", "args": [format!("{}/v1/whoami", cluster.any().url())] });
+    let reply = cluster.any().http().post(
+        "/v1/workers/Preview/instances/a/messages?wait=reply",
+        &message,
+    );
+    assert_eq!(reply.expect(200).body, json!(403));
+}

@@ -34,10 +34,15 @@ fn retrying(shop: &Shop) -> u64 {
 }
 
 fn failing_bank() -> (HttpServer, Options) {
-    let bank = HttpServer::start(|_| {
-        Some(
-            "HTTP/1.1 503 Unavailable\r\ncontent-length: 0\r\nconnection: close\r\n\r\n".to_owned(),
-        )
+    bank_with(503)
+}
+
+/// Status 500 leaves a write in doubt, so a step without attempts is suspended instead of throwing.
+fn bank_with(status: u16) -> (HttpServer, Options) {
+    let bank = HttpServer::start(move |_| {
+        Some(format!(
+            "HTTP/1.1 {status} Failed\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
+        ))
     });
     let options = Options {
         settings: format!("http_allow = [\"{}\"]\n", bank.host()),
@@ -85,7 +90,7 @@ fn a_request_between_two_tries_is_a_call_like_any_other() {
 
     // The undo first has to learn whether the payment was made.
     shop.troupe("cancel Order/cancelled").expect_code(0);
-    await_backoff(&shop, "cancelled", 2);
+    await_backoff(&shop, "cancelled", 1);
     shop.troupe("calls fail Order/cancelled declined")
         .expect_code(0);
     until("the undo", TIMEOUT, || {
@@ -105,8 +110,9 @@ fn a_request_between_two_tries_is_a_call_like_any_other() {
 
 #[test]
 fn an_answer_survives_a_bug_after_its_step() {
-    let (bank, options) = failing_bank();
+    let (bank, options) = bank_with(500);
     let source = ORDER
+        .replace("'POST'", "'PUT'")
         .replace("BANK", &bank.host())
         .replace("most: '1h'", "most: '1h', attempts: 3");
     let shop = Shop::with_options(&source.replace("paid.id", "paid.no.id"), &options);
@@ -179,7 +185,7 @@ fn a_failing_undo_is_found_at_its_line() {
 }
 
 const TILL: &str = "import { actor, step } from 'troupe';
-const post = async () => (await fetch('http://BANK/', { method: 'POST' })).json();
+const post = async () => (await fetch('http://BANK/', { method: 'PUT' })).json();
 export const Till = actor(class {
   sum = 0;
   read() { return this.sum; }
@@ -190,8 +196,9 @@ export const Till = actor(class {
 
 /// Lets each of the methods of [`TILL`] fail in an instance of its own. Returns the output of a dry run that removes
 /// them, and that of a deploy that renames them.
-fn remove_and_rename(methods: &[&str]) -> [CommandOutput; 2] {
-    let (bank, options) = failing_bank();
+fn remove_and_rename() -> [CommandOutput; 2] {
+    let methods = ["plain", "stepped", "spent"];
+    let (bank, options) = bank_with(500);
     let source = TILL.replace("BANK", &bank.host());
     let shop = Shop::with_options(&source, &options);
     for method in methods {
@@ -204,9 +211,7 @@ fn remove_and_rename(methods: &[&str]) -> [CommandOutput; 2] {
         let count: u64 = groups.map(|it| it["instances"].as_u64().unwrap()).sum();
         (count == methods.len() as u64).then_some(())
     });
-    if methods.contains(&"spent") {
-        shop.await_status("Till/spent", "suspended");
-    }
+    shop.await_status("Till/spent", "suspended");
     let lines = source.lines().filter(|it| !it.starts_with("  async"));
     std::fs::write(
         shop.1.path().join("shop.js"),
@@ -226,18 +231,8 @@ fn remove_and_rename(methods: &[&str]) -> [CommandOutput; 2] {
 }
 
 #[test]
-fn a_method_that_retries_can_be_renamed_or_removed() {
-    for deploy in remove_and_rename(&["plain", "stepped"]) {
+fn a_method_that_retries_or_has_no_attempts_left_can_be_renamed_or_removed() {
+    for deploy in remove_and_rename() {
         deploy.expect_code(0);
-    }
-}
-
-/// Both deploys should succeed, as they do while the method still retries.
-#[test]
-fn known_fault_a_method_without_attempts_left_cannot_be_renamed_or_removed() {
-    for deploy in remove_and_rename(&["spent"]) {
-        deploy
-            .expect_code(1)
-            .reports(&["`spent`", "no unambiguous match"]);
     }
 }

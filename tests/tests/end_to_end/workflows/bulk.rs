@@ -25,7 +25,7 @@ export const Barrier = actor(class {
 });
 export const Visit = workflow(() => step('pass', () => remote(Barrier, 1).pass()));
 export const Slow = workflow(() => slowOnce('slow'));
-export const Loud = workflow(async () => { throw new Error('\x1b[31m50%\rdone'); });"#;
+export const Loud = workflow(async () => { throw new Error('\x1b[31m50%\rdone', { cause: await Promise.resolve().then(() => null.bug).catch(bug => bug) }); });"#;
 
 #[test]
 fn an_empty_filter_changes_nothing() {

@@ -7,19 +7,19 @@ use super::*;
 
 /// Both payments of a run stop at the same line, with the same error.
 const PAYOUT: &str = "import { instanceKey, step, workflow } from 'troupe';
-const pay = async () => (await fetch(`http://BANK/${instanceKey()}`, { method: 'POST' })).json();
+const pay = () => fetch(`http://BANK/${instanceKey()}`, { method: 'PUT' }).then(it => it.ok ? it.json() : Promise.reject(new Error('refused')));
 export const Payout = workflow(async () => {
   const paid = [];
   while (paid.length < 2) paid.push(await step('pay', pay, { repeat: true, retry: false }));
   return paid;
 });";
 
-/// Starts a bank that rejects the idempotency keys of `/rejected`, and is otherwise unavailable.
+/// Starts a bank that rejects the idempotency keys of `/rejected`, and otherwise fails.
 fn bank() -> (HttpServer, Options) {
     let bank = HttpServer::start(|request| {
         let (status, body) = match request.path.as_str() {
             "/rejected" => (400, "the idempotency key was used with other parameters"),
-            _ => (503, ""),
+            _ => (500, ""),
         };
         let length = body.len();
         Some(format!(
@@ -78,7 +78,7 @@ fn a_decision_reaches_only_the_previewed_suspensions() {
         .troupe("resume Payout --at shop.js:5 --answer 1")
         .expect_code(0);
     let confirm = confirmation(&preview);
-    preview.prints(&["Payout/same", "returned status 503", "4 requests"]);
+    preview.prints(&["Payout/same", "returned status 500", "4 requests"]);
 
     suspend(&shop, "late");
     for words in [

@@ -5,7 +5,7 @@ use super::*;
 const SOURCE: &str = "import { FinalError, actor, service, sleep, step, until, workflow } from 'troupe';
 export const Order = workflow(class {
   async run() { await until(() => this.isWithdrawn); return 'done'; }
-  async withdraw() { this.isWithdrawn = true; await step('refund', () => service('Bank').refund()); }
+  async withdraw() { this.isWithdrawn = true; await sleep('1h'); await step('refund', () => service('Bank').refund()); }
 });
 export const Inbox = actor(class {
   thank(person) { return person.name.first; }
@@ -23,7 +23,10 @@ fn a_client_gets_the_failure_of_its_own_method() {
         cut_off.stderr
     );
     let problems = shop.troupe("problems -o json").json().to_string();
-    assert!(problems.contains("not sent: Bank.refund"), "{problems}");
+    assert!(
+        problems.contains("`withdraw` had not finished"),
+        "{problems}"
+    );
 
     let thrown = shop.troupe("call Inbox/1 thank {}").expect_code(1);
     assert!(thrown.stderr.contains("at thank ("), "{}", thrown.stderr);

@@ -8,6 +8,7 @@ mod built_ins;
 mod errors;
 mod files;
 mod graph;
+mod hosts;
 mod linker;
 mod manifest;
 mod path;
@@ -31,6 +32,7 @@ pub(crate) use built_ins::{
 pub use files::{Declarations, FileError, FileSet, Files, Required, Variables};
 pub use graph::FileFormat;
 pub(crate) use graph::{FileKind, Graph, NodeBuild, with_relative_names};
+pub use hosts::{Host, Hosts};
 pub use linker::{LinkedFile, Linker};
 pub(crate) use path::Package;
 pub use path::{normalize, package_name};

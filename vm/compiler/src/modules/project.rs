@@ -12,6 +12,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
 use super::files::{Declarations, FileError, Files, Required, Variables};
+use super::hosts::{self, Hosts};
 use super::{Rejected, path, retired_fields};
 
 /// The file name of the manifest.
@@ -80,6 +81,8 @@ struct Manifest {
     #[serde(default)]
     environments: BTreeMap<String, Environment>,
     #[serde(default)]
+    hosts: Hosts,
+    #[serde(default)]
     locales: Vec<String>,
     #[serde(default, rename = "nodeBuilds")]
     node_builds: Vec<String>,
@@ -95,11 +98,12 @@ struct Manifest {
 }
 
 /// The fields of [`Manifest`], for the error about an unknown one.
-const FIELDS: [&str; 9] = [
+const FIELDS: [&str; 10] = [
     "name",
     "entries",
     "variables",
     "environments",
+    "hosts",
     "locales",
     "nodeBuilds",
     "noCodeGeneration",
@@ -148,6 +152,8 @@ pub struct Project {
     pub required: BTreeMap<String, Required>,
     /// The names of all environments.
     pub environments: Vec<String>,
+    /// The hosts to which a write in doubt may or may not be sent again.
+    pub hosts: Hosts,
     /// The locales that `Intl` supports, besides those that the scripts name.
     pub locales: Vec<String>,
     /// The packages whose `browser` field and conditions do not apply.
@@ -281,6 +287,9 @@ impl Manifest {
             ));
         }
         self.check_entries()?;
+        for (name, host) in &self.hosts {
+            hosts::check(name, host).map_err(|message| ("hosts", message))?;
+        }
         if let Some(name) = environment {
             let selected = self.environments.remove(name).ok_or_else(|| {
                 let known = if environments.is_empty() {
@@ -308,6 +317,7 @@ impl Manifest {
                     Some(variable.into_text().transpose()?.map(|text| (name, text)))
                 })
                 .collect::<Result<_, _>>()?,
+            hosts: self.hosts,
             locales: self.locales,
             node_builds: self.node_builds,
             no_code_generation: self.no_code_generation,

@@ -46,9 +46,14 @@ fn optional_globals(mentions: &Mentions) -> Vec<&'static str> {
     globals.filter(is_optional).collect()
 }
 
+/// The generated file with the manifest's `hosts`. A migration ignores the changes of files in this directory.
+pub(crate) const HOSTS_FILE: &str = "troupe:api/declared-hosts.ts";
+
 /// Returns whether a program stores the text of a file even if no worker can reach its functions.
 pub(crate) fn is_always_stored(source: &Source) -> bool {
-    source.is_own() || source.is_runtime() && !source.name.contains('/')
+    source.is_own()
+        || source.is_runtime() && !source.name.contains('/')
+        || source.name == HOSTS_FILE
 }
 
 /// Adds the files that a program needs, to run before its own. Returns an error for each that this binary lacks.

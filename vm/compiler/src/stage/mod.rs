@@ -204,6 +204,7 @@ fn compile_once(
             limits.program_bytes *= PACKAGE_PROGRAM_FACTOR;
         }
         crate::variables::add_to(&mut graph);
+        crate::hosts::add_to(&mut graph);
         compile_graph(
             &graph,
             import_errors,

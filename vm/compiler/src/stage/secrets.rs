@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use oxc_ast::AstKind;
-use oxc_ast::ast::Expression;
+use oxc_ast::ast::{AssignmentExpression, Expression};
 use vm::commands::code::ControlCode;
 use vm::commands::instruction::Operand;
 use vm::commands::rules::TreeRules;
@@ -75,13 +75,23 @@ fn names_in_data(data: &Data, names: &mut BTreeSet<String>) {
 fn names_in_source(file: &File<'_, '_>) -> Vec<Option<String>> {
     let mut names = Vec::new();
     for node in file.semantic.nodes().iter() {
-        if let AstKind::ObjectProperty(property) = node.kind()
-            && property.key.is_specific_static_name(SECRET)
-        {
-            names.extend(possible_texts(file, &property.value));
+        match node.kind() {
+            AstKind::ObjectProperty(it) if it.key.is_specific_static_name(SECRET) => {
+                names.extend(possible_texts(file, &it.value));
+            }
+            AstKind::AssignmentExpression(it) if assigns_secret(it) && it.operator.is_assign() => {
+                names.extend(possible_texts(file, &it.right));
+            }
+            AstKind::AssignmentExpression(it) if assigns_secret(it) => names.push(None),
+            _ => {}
         }
     }
     names
+}
+
+fn assigns_secret(assignment: &AssignmentExpression<'_>) -> bool {
+    let member = assignment.left.as_member_expression();
+    member.is_some_and(|it| it.static_property_name() == Some(SECRET))
 }
 
 /// Returns the values of a literal, of a variable that one initialises, or of a choice between such expressions.
@@ -93,11 +103,13 @@ fn possible_texts(file: &File<'_, '_>, expression: &Expression<'_>) -> Vec<Optio
             .flat_map(|it| possible_texts(file, it))
             .collect(),
         Expression::Identifier(name) => {
-            let reference = file.semantic.scoping().get_reference(name.reference_id());
-            let declaration = reference
-                .symbol_id()
-                .map(|it| file.semantic.symbol_declaration(it).kind());
-            match declaration {
+            let scoping = file.semantic.scoping();
+            let symbol = scoping.get_reference(name.reference_id()).symbol_id();
+            let is_assigned = symbol.is_some_and(|it| scoping.symbol_is_mutated(it));
+            match symbol.map(|it| file.semantic.symbol_declaration(it).kind()) {
+                Some(AstKind::VariableDeclarator(variable)) if is_assigned => {
+                    vec![variable.init.as_ref().and_then(text), None]
+                }
                 Some(AstKind::VariableDeclarator(variable)) => {
                     vec![variable.init.as_ref().and_then(text)]
                 }

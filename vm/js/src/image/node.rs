@@ -127,6 +127,10 @@ impl Flags {
     pub const DONE: Flags = Flags(1 << 4);
     /// The promise has had a listener.
     pub const HANDLED: Flags = Flags(1 << 5);
+    /// An error that the script's own code has made, and not a package, the runtime or the engine. Only a promise is `HANDLED`.
+    pub const OWN_ERROR: Flags = Flags::HANDLED;
+    /// The terms of a timer that a package has set in a workflow.
+    pub const OF_PACKAGE: Flags = Flags::HANDLED;
     /// The coroutine is in its run's list of suspended calls, or the promise belongs to a handler.
     pub const TRACKED: Flags = Flags(1 << 6);
     /// The map, set or date belongs to a command tree's frozen data.

@@ -4,7 +4,7 @@
 //! commands, which a script can only call or read properties of. [`Host::misuse`] creates the error for any other use.
 
 use crate::codes;
-use crate::data::value::{HostRef, Value};
+use crate::data::value::{HeapId, HostRef, Value};
 use crate::data::{Address, Data, Symbolic};
 use crate::error::Trap;
 use crate::machine::Machine;
@@ -145,6 +145,12 @@ pub trait Host<'p> {
     /// Resolves a symbolic address for the running instance. `None` leaves it unresolved.
     fn resolve(&self, _: Symbolic) -> Option<Data> {
         None
+    }
+
+    /// Learns that a node which is older than the current scope is about to be modified. Returns whether it wants to learn
+    /// of further such writes in that scope.
+    fn note_write(&self, _: &mut Machine<'p>, _: HeapId) -> bool {
+        false
     }
 
     /// Returns the time of the input in milliseconds since 1970. Fails at the build stage.

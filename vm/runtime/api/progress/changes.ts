@@ -3,62 +3,30 @@
 // Variables are new in the retry, and simply get their values. Fields still have the step's changes, unless the method has set them
 // back or a later message has overwritten them. In the second case, the retry reads its own value, and the later one returns at its end.
 
-import { copyOf } from "../contents.ts";
+import { copyOf, digestOf, textOf } from "../contents.ts";
+import type { StepWrites } from "../retries/records.ts";
 import { scheduler } from "../tasks.ts";
-import { accumulatingFields, addedSince, differ, fieldsByName, fingerprintOf } from "./fields.ts";
-import type { MethodProgress } from "./record.ts";
+import type { Changes, FieldChange, MethodProgress, Surroundings } from "./records.ts";
 
+/** Up to this length, a text is cheaper to keep than to hash. */
+const SHORT_TEXT = 48;
 /** The most that is kept or compared of a field's value. */
 const VALUE_BYTES_MAX = 4 << 10;
 
-/** A summary that is cheap enough for every step. It misses changes inside objects. */
-export interface Surroundings {
-  fields: unknown[];
-  sizes: unknown[];
-  variables: [string, unknown][];
-}
-
-interface FieldChange {
-  name: string;
-  /** The fingerprint of its earlier value. */
-  before: string;
-  /** Not set if the value is too large, or is not plain data. */
-  after: [unknown] | undefined;
-  /** Whether the value does not depend on the earlier one. */
-  isAssignment: boolean;
-}
-
-export interface Changes {
-  fields: FieldChange[];
-  variables: [string, unknown][];
-}
-
-/** A field to which the retry has given its own value, in place of that of a later message. */
-export interface Reassigned {
-  value: unknown;
-  fingerprint: string;
-  displaced: unknown;
-}
-
+/** Returns a text by which a recorded value is recognised later. */
 function summaryOf(value: unknown): string {
-  return fingerprintOf(value, VALUE_BYTES_MAX);
+  const bytes = typeof value === "object" ? scheduler("sizeOf", value) : 0;
+  const text = bytes > VALUE_BYTES_MAX ? `${bytes} bytes` : textOf(value);
+  return text.length > SHORT_TEXT ? digestOf(text) : text;
 }
 
-function sizeOf(value: unknown): number | undefined {
-  if (Array.isArray(value)) return value.length;
-  return value instanceof Map || value instanceof Set ? value.size : undefined;
+export function fieldsByName(): Map<string, unknown> {
+  const values = scheduler("fields");
+  return new Map(scheduler("fieldNames").map((name, at) => [name, values[at]]));
 }
 
 export function surroundingsOf(body: unknown): Surroundings {
-  const fields = scheduler("fields");
-  return { fields, sizes: fields.map(sizeOf), variables: scheduler("variables", body) };
-}
-
-/** Only the source tells `this.last = 8` from `this.last++`. If this finds no assignment, the retry reads the present value. */
-function isAssignment(source: string, name: string, value: unknown): boolean {
-  const field = `this\\.${name.replace(/[^\w#]/g, ".")}\\b`;
-  if (new RegExp(`${field}(?! *=(?!=))`).test(source)) return false;
-  return typeof value === "string" || typeof value === "boolean" || new RegExp(field).test(source);
+  return { fields: scheduler("fields"), variables: scheduler("variables", body) };
 }
 
 function assignedVariables(before: Surroundings, body: unknown): [string, unknown][] {
@@ -66,25 +34,20 @@ function assignedVariables(before: Surroundings, body: unknown): [string, unknow
   return scheduler("variables", body).filter(([name, value]) => !Object.is(value, earlier.get(name)));
 }
 
-/** Returns `undefined` if a step has not visibly changed a field, and running it again would assign its variables. Inner steps do not. */
-export function changesSince(before: Surroundings, body: unknown, hasInnerSteps: boolean): Changes | undefined {
+/** Returns `undefined` if a step has changed no field, and running it again would assign its variables. Inner steps do not. */
+export function changesSince(before: Surroundings, writes: StepWrites | undefined, body: unknown, hasInnerSteps: boolean): Changes | undefined {
+  // The VM has not watched a step that a stored program has begun.
+  if (writes && !writes.hasChangedState && !hasInnerSteps) return undefined;
   const now = scheduler("fields");
-  const hasChangedFields = differ(before.fields, now) || differ(before.sizes, now.map(sizeOf));
-  if (!hasChangedFields && !(hasInnerSteps && assignedVariables(before, body).length > 0)) return undefined;
   const fields = scheduler("fieldNames").flatMap((name, at): FieldChange[] => {
     const value = now[at];
-    if (Object.is(value, before.fields[at])) return [];
+    // Another method may have changed it while the step waited.
+    if (Object.is(value, before.fields[at]) || (writes && !hasInnerSteps && !writes.hasChangedObjects && !Object.hasOwn(writes.keys, name))) return [];
     const after: [unknown] | undefined = scheduler("sizeOf", value) <= VALUE_BYTES_MAX ? [value] : undefined;
-    return [{ name, before: summaryOf(before.fields[at]), after, isAssignment: isAssignment(String(body), name, value) }];
+    return [{ name, before: summaryOf(before.fields[at]), after, isAssignment: writes?.keys[name] !== true }];
   });
-  return { fields, variables: assignedVariables(before, body) };
-}
-
-/** Sets a field, without counting that as a change that the retry has repeated. */
-function setField({ retry }: MethodProgress, name: string, value: unknown): void {
-  const wasUnchanged = retry!.fields !== undefined && !differ(retry!.fields, accumulatingFields());
-  scheduler("setField", name, value);
-  if (wasUnchanged) retry!.fields = accumulatingFields();
+  const changes = { fields, variables: assignedVariables(before, body), isDeep: writes?.hasChangedObjects };
+  return fields.length > 0 || changes.isDeep || (hasInnerSteps && changes.variables.length > 0) ? changes : undefined;
 }
 
 /** Returns whether the value of a field comes from the method itself, in this execution or the failed one. */
@@ -98,7 +61,7 @@ function assign(progress: MethodProgress, name: string, now: unknown, value: unk
   if (!isOwn(progress, name, now)) {
     reassigned.set(name, { value, fingerprint: summaryOf(value), displaced: reassigned.has(name) ? reassigned.get(name)!.displaced : now });
   }
-  setField(progress, name, value);
+  scheduler("setField", name, value);
 }
 
 /** Gives the fields those changes of a completed step that they no longer have, and that the rest of the method may depend on. */
@@ -109,6 +72,13 @@ function restoreFields(progress: MethodProgress, changes: Changes | undefined): 
     if (!after || summaryOf(now) === summaryOf(after[0])) continue;
     if (isAssignment || (isOwn(progress, name, now) && summaryOf(now) === before)) assign(progress, name, now, copyOf(after[0]));
   }
+}
+
+/** Returns the names of what a step has changed, and would find different if it ran again. */
+export function differencesFor({ fields, isDeep }: Changes): string[] {
+  const current = fieldsByName();
+  const names = fields.filter(it => !it.isAssignment && summaryOf(current.get(it.name)) !== it.before).map(it => `\`${it.name}\``);
+  return isDeep ? [...names, "data inside the fields"] : names;
 }
 
 /** Remembers an object from a skipped step, which may have put the original into a field. */
@@ -131,14 +101,15 @@ export function checkCopies({ retry }: MethodProgress): void {
   scheduler("report", "ambiguous", retry!.label, "the retry of a dead letter has changed the copy of an object from a skipped step, and no field that holds the original");
 }
 
-/** Undoes the changes of a completed step that has run again. An assignment that its first execution has not made stays. */
+/** Undoes the changes of a completed step that has run again. An assignment whose value is not recorded stays. */
 export function endRepetition(progress: MethodProgress, changes: Changes | undefined): void {
   const repeated = fieldsByName();
   scheduler("revertFields");
   const current = fieldsByName();
   for (const [name, value] of repeated) {
     const now = current.get(name);
-    if (!Object.is(value, now) && !changes?.fields.some(it => it.name === name)) assign(progress, name, now, value);
+    const recorded = changes?.fields.find(it => it.name === name);
+    if (!Object.is(value, now) && (!recorded || (!recorded.after && recorded.isAssignment))) assign(progress, name, now, value);
   }
   restoreFields(progress, changes);
 }
@@ -162,15 +133,25 @@ export function restoreLaterValues({ retry }: MethodProgress): Set<string> {
   return restored;
 }
 
+function sizeOf(value: unknown): number | undefined {
+  return Array.isArray(value) ? value.length : (value as { size?: number } | null)?.size;
+}
+
+/** Returns whether another message has changed a field. Of a list, only the length is known. */
+export function hasChangedSinceFailure({ record }: MethodProgress, name: string, value: unknown): boolean {
+  const recorded = record.fieldsAtFailure?.get(name);
+  return recorded === undefined ? sizeOf(value) === undefined || sizeOf(value) !== record.sizesAtFailure?.get(name) : recorded !== summaryOf(value);
+}
+
 /** Records how the failure leaves the fields, so that a retry can tell its own earlier changes from those of other messages. */
 export function noteFieldsAtFailure(progress: MethodProgress): void {
-  const { record, initialFields } = progress;
-  if (initialFields) record.added = addedSince(initialFields);
+  const { record } = progress;
   const restored = restoreLaterValues(progress);
   const changed = new Set([...record.entries.values()].flatMap(it => it.data?.changes?.fields.map(({ name }) => name) ?? []));
   record.fieldsAtFailure ??= new Map();
   for (const [name, value] of fieldsByName()) {
     // An object may be large, and matters only if a step has replaced it.
     if (!restored.has(name) && (Object(value) !== value || changed.has(name))) record.fieldsAtFailure.set(name, summaryOf(value));
+    if (Array.isArray(value) || value instanceof Map || value instanceof Set) (record.sizesAtFailure ??= new Map()).set(name, sizeOf(value)!);
   }
 }

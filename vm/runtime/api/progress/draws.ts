@@ -3,16 +3,11 @@
 
 import { currentTask } from "../tasks.ts";
 import { progressOf } from "./record.ts";
+import type { Draw } from "./records.ts";
 
 /** The most characters that are recorded. A retry draws further values again, and asks if they change a write. */
 const LENGTH_MAX = 64 << 10;
 const LENGTH_PER_VALUE = 16;
-
-export interface Draw {
-  value: unknown;
-  /** The number of positions in the record at that time. */
-  position: number;
-}
 
 runtime.drawInMethod = function drawInMethod(source: string, fresh: unknown): unknown {
   const { frame, names } = currentTask();
@@ -25,7 +20,7 @@ runtime.drawInMethod = function drawInMethod(source: string, fresh: unknown): un
   const earlier = all?.[at];
   const isBytes = typeof fresh === "object";
   // Once new work has begun, a loop that waits for a time must see it pass.
-  if (earlier && retry && earlier.position < retry.lastChange && (retry.fields || !source.startsWith("clock"))) {
+  if (earlier && retry && earlier.position < retry.lastChange && (!retry.hasNewWork || !source.startsWith("clock"))) {
     (progress.drawn ??= new Map()).set(place, at + 1);
     return isBytes ? runtime.decodeBase64(earlier.value as string) : earlier.value;
   }

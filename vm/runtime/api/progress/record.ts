@@ -2,11 +2,8 @@
 // repeats no effect. `docs/decisions/0131-failed-methods.md` explains the design.
 
 import type { Frame, Task } from "../records.ts";
-import type { Progress } from "../retries/storage.ts";
 import { countUse, scheduler } from "../tasks.ts";
-import type { Changes } from "./changes.ts";
-import type { Draw } from "./draws.ts";
-import type { Retry } from "./retries.ts";
+import type { Entry, MethodProgress, MethodRecord } from "./records.ts";
 
 /** Beyond this size, entries keep no data. Beyond twice this size, there are no further entries. */
 const BYTES_MAX = 512 << 10;
@@ -16,74 +13,13 @@ const CAUSES_MAX = 16;
 /** The property of an error that lists the entries which have failed with it. */
 const FAILED = Symbol("failed");
 
-/** A step, or a write outside steps. */
-export interface Entry {
-  label: string;
-  state: "open" | "completed" | "failed" | "undone";
-  /** Whether it may have had an effect that still holds. */
-  hasEffect: boolean;
-  /** The positions of its start and its end among those of all entries. */
-  start: number;
-  end: number;
-  /** The time of its first start. */
-  since: number;
-  /** The number of times that its keys were renewed. */
-  generation?: number;
-  /** The contents of a write outside steps, or their digest. */
-  contents?: string;
-  /** Its result, or what a step needs to run again, and the changes that a step has made. */
-  data?: Progress & { result?: [unknown]; changes?: Changes };
-  bytes: number;
-  /** Whether the method has failed with its error. */
-  isCause?: boolean;
-  /** Whether it is a step inside another. */
-  isInner?: boolean;
-  /** Whether it is a step that has fetched an access token. */
-  hasToken?: boolean;
-  /** Whether it is a step that has changed a field. */
-  hasChangedFields?: boolean;
-}
-
-/** Plain data, which a dead letter can hold. */
-interface MethodRecord {
-  entries: Map<string, Entry>;
-  positions: number;
-  bytes: number;
-  /** When the first work began for which there was no room. */
-  fullSince?: number;
-  /** Whether a step has called a worker, which unlike a service does not recognise a repetition. */
-  hasWorkerCalls?: boolean;
-  /** Whether the method has fetched an access token. */
-  hasTokens?: boolean;
-  /** The values that it has drawn outside steps, by their place and source, and their size. */
-  draws?: Map<string, Draw[]>;
-  drawnLength?: number;
-  /** The fingerprints of the fields when it failed. */
-  fieldsAtFailure?: Map<string, string>;
-  /** The amounts that its first execution has added to fields, and left there. */
-  added?: Map<string, number>;
-}
-
-/** `vm/src/tasks/turn/methods/progress.rs` reads `record`. */
-export interface MethodProgress {
-  record: MethodRecord;
-  /** Set if the message was a dead letter. */
-  retry?: Retry;
-  /** The values of the fields before its first execution, if they are known. */
-  initialFields?: unknown[];
-  counts?: Map<string, number>;
-  /** The number of values that this execution has drawn, by their place and source. */
-  drawn?: Map<string, number>;
-  hasFailed?: boolean;
-}
-
 /** Returns `null` for work that cannot become a dead letter. */
 export function progressOf(frame: Frame): MethodProgress | null {
   if (frame.progress !== undefined) return frame.progress;
   const earlier = scheduler("earlierProgress") as MethodRecord | null | undefined;
   if (earlier === undefined) return (frame.progress = null);
   if (earlier) return (frame.progress = { record: earlier });
-  return (frame.progress = { record: { entries: new Map(), positions: 0, bytes: 0 }, initialFields: scheduler("initialFields") });
+  return (frame.progress = { record: { entries: new Map(), positions: 0, bytes: 0, lateFields: [] }, initialFields: scheduler("initialFields") });
 }
 
 /** Returns the id of the next request of a kind outside steps. */
@@ -109,7 +45,9 @@ export function beginEntry({ record, hasFailed }: MethodProgress, id: string, la
   return entry;
 }
 
-export function endEntry({ record }: MethodProgress, entry: Entry, state: Entry["state"], hasEffect: boolean): void {
+export function endEntry(progress: MethodProgress, entry: Entry, state: Entry["state"], hasEffect: boolean): void {
+  const { record } = progress;
+  progress.lastEntryAt = Date.now();
   record.bytes -= entry.bytes;
   Object.assign(entry, { state, hasEffect, end: ++record.positions, data: undefined, bytes: 0 });
 }

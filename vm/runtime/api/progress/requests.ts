@@ -4,15 +4,14 @@ import { copyOf, digestOf, fullText, isForToken, quoteRequest, withText } from "
 import { isCancellation } from "../errors.ts";
 import { outcomeOfDecision } from "../operator.ts";
 import { KEY_LIFETIME } from "../options.ts";
-import type { Message, Outgoing, Step, Task } from "../records.ts";
+import type { Message, Outgoing, Task } from "../records.ts";
 import { isServiceRefusal, meaningOf } from "../statuses.ts";
 import { nextRequestId, scheduler, sleepUntil } from "../tasks.ts";
+import { askAboutDoubles, findDoubles, watchChanges } from "./doubles.ts";
 import { beginEntry, endEntry, keepData, nextId, noteError, progressOf } from "./record.ts";
-import type { Entry, MethodProgress } from "./record.ts";
-import { PASSED_OVER, askAboutDoubled, askToRepeat, isPassedOver, isReversed, mayBeReversed, reach, replacedBy } from "./retries.ts";
+import type { Entry, MethodProgress } from "./records.ts";
+import { NO_STEP, PASSED_OVER, askToRepeat, isPassedOver, isReversed, mayBeReversed, reach, replacedBy } from "./retries.ts";
 
-/** Stands for a request in a question to an operator. */
-const NO_STEP = { name: "" } as Step;
 /** Up to this length, a text is cheaper to keep than to hash. */
 const SHORT_TEXT = 48;
 
@@ -52,6 +51,7 @@ function performRecorded({ progress, caller, outgoing, id, contents, perform }: 
     return perform(caller, outgoing);
   }
   const settle = (value: unknown, isThrown: boolean, isResent: boolean): void => {
+    if (progress.retry?.originals) findDoubles(progress);
     const state = stateAfter(outgoing, value, isThrown, isResent);
     endEntry(progress, entry, state, state !== "failed");
     if (isThrown) noteError(value, id);
@@ -110,6 +110,7 @@ async function repeatResult(write: Write, entry: Entry): Promise<unknown> {
   }
   skip(write);
   await sleepUntil(Date.now());
+  watchChanges(retry);
   return copyOf(entry.data!.result![0]);
 }
 
@@ -144,6 +145,6 @@ export function requestOnce(caller: Task, outgoing: Outgoing, perform: Write["pe
   if (!progress.retry) return performRecorded(write);
   const entry = reach(progress, id);
   if (outgoing.options.isOneWay) return sendOnce(write, entry);
-  if (progress.retry.doubled) return askAboutDoubled(progress.retry, NO_STEP).then(() => performAgain(write, entry));
+  if (progress.retry.doubles) return askAboutDoubles(progress.retry, NO_STEP).then(() => performAgain(write, entry));
   return performAgain(write, entry);
 }

@@ -1,18 +1,19 @@
 // Records the steps of a method without a caller, and gives them their earlier results when its dead letter is retried.
 
-import { copyOf } from "../contents.ts";
-import { endUse } from "../names.ts";
+import { copyOf, textOf } from "../contents.ts";
 import { labelOf, resumes } from "../operator.ts";
 import { KEY_LIFETIME, option } from "../options.ts";
 import type { Step } from "../records.ts";
-import { mayHaveActed } from "../retries/journal.ts";
+import { mayHaveActed } from "../retries/effects.ts";
 import { progressOf } from "../retries/storage.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
-import { changesSince, endRepetition, restoreChanges, surroundingsOf } from "./changes.ts";
-import type { Changes } from "./changes.ts";
+import { changesSince, differencesFor, endRepetition, restoreChanges, surroundingsOf } from "./changes.ts";
+import { askAboutDoubles, findDoubles } from "./doubles.ts";
 import { beginEntry, endEntry, keepData, noteError } from "./record.ts";
-import type { Entry, MethodProgress } from "./record.ts";
-import { PASSED_OVER, askAboutDoubled, askToRepeat, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
+import type { Changes, Entry, MethodProgress, Retry } from "./records.ts";
+import { PASSED_OVER, askToRepeat, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
+
+const ASSIGNED_KEYS_MAX = 64;
 
 /** A loop may give a position to another item in a retry, so its steps are never skipped without comparing their requests. */
 function isInLoop({ name, options, caller: { names, step } }: Step): boolean {
@@ -26,6 +27,11 @@ export function beginStep(progress: MethodProgress, step: Step): void {
   if (step.caller.step) entry.isInner = true;
   if (step.repetition) scheduler("repeatStep", progress.retry);
   else step.before = surroundingsOf(step.source ?? step.body);
+  step.writes = { keys: {} };
+}
+
+function hasLargeAssignment(changes: Changes | undefined): boolean {
+  return changes?.fields.some(it => it.isAssignment && !it.after) === true;
 }
 
 /**
@@ -35,30 +41,63 @@ export function beginStep(progress: MethodProgress, step: Step): void {
 function keepOutcome(progress: MethodProgress, entry: Entry, step: Step, changes: Changes | undefined): void {
   // Inner steps must be called again, so that a saga gets their undos.
   const hasInnerUndos = step.caller.saga !== undefined && step.journal!.steps !== undefined;
-  const canSkip = entry.state === "completed" && !isInLoop(step) && !hasInnerUndos;
+  const canSkip = entry.state === "completed" && !isInLoop(step) && !hasInnerUndos && !step.writes?.hasChangedLocals && !hasLargeAssignment(changes);
+  if (changes && step.writes?.hasChangedLocals) entry.isEntangled = true;
   const keepResult = (): boolean => canSkip && keepData(progress, entry, { result: [step.value], changes });
-  if (changes && (entry.hasEffect || !step.hasToken) && keepResult()) {
+  // It may yet prove to be the first of a loop.
+  const keepBoth = (): boolean => canSkip && entry.hasEffect && keepData(progress, entry, { ...progressOf(step, true), result: [step.value], changes });
+  if (changes && (entry.hasEffect || !step.hasToken) && (keepBoth() || keepResult())) {
     entry.hasChangedFields = true;
     return;
   }
-  // A function that runs again assigns its variables itself.
-  const ofFields = changes && { fields: changes.fields, variables: [] };
+  const keepChanges = (requests: Entry["data"]): boolean =>
+    (changes !== undefined && keepData(progress, entry, { ...requests, changes, firstResult: [step.value] })) ||
+    // A function that runs again assigns its variables itself.
+    keepData(progress, entry, { ...requests, changes: changes && { ...changes, variables: [] } });
   if (entry.hasEffect) {
-    if (!keepData(progress, entry, { ...progressOf(step, true), changes: ofFields })) keepResult();
+    if (!keepChanges(progressOf(step, true))) keepResult();
   } else if (step.value === undefined || step.hasToken || !keepResult()) {
-    if (ofFields) keepData(progress, entry, { changes: ofFields });
+    if (changes) keepChanges(undefined);
   }
+}
+
+/** The function has met its own changes, so what it has computed from them may differ from the first time. */
+function restoreFirstResult(step: Step, { changes, firstResult }: NonNullable<Step["repetition"]>): void {
+  if (!firstResult || step.state !== "completed") return;
+  const body = step.source ?? step.body;
+  const variables = new Map(scheduler("variables", body));
+  for (const [name, value] of changes!.variables) {
+    if (textOf(value) !== textOf(variables.get(name))) scheduler("setVariable", body, name, copyOf(value));
+  }
+  step.hasFirstResult = textOf(step.value) !== textOf(firstResult[0]);
+  if (step.hasFirstResult) step.value = firstResult[0];
+}
+
+function noteAssignedKeys({ record }: MethodProgress, { writes }: Step): void {
+  const keys = (record.assignedKeys ??= new Set());
+  for (const key of Object.keys(writes?.keys ?? {})) if (keys.size < ASSIGNED_KEYS_MAX) keys.add(key);
 }
 
 /** Returns the changes of a step's first execution, and undoes those of a repetition. */
 function takeChanges(progress: MethodProgress, step: Step): Changes | undefined {
   const { repetition, before } = step;
   step.repetition = step.before = undefined;
-  const hasInnerSteps = step.journal?.steps !== undefined;
-  if (!repetition) return before && step.state === "completed" ? changesSince(before, step.source ?? step.body, hasInnerSteps) : undefined;
+  if (!repetition || repetition.isPartial) {
+    if (!before || step.state !== "completed") return undefined;
+    const outer = step.caller.step?.writes;
+    if (outer && step.writes?.hasChangedLocals) outer.hasChangedLocals = true;
+    if (step.writes?.hasChangedObjects) noteAssignedKeys(progress, step);
+    return changesSince(before, step.writes, step.source ?? step.body, step.journal?.steps !== undefined);
+  }
   // If an operator has let it make other writes, its changes are new too.
-  if (repetition.resumes === resumes) endRepetition(progress, repetition.changes);
-  else scheduler("repeatStep", undefined);
+  if (repetition.resumes === resumes) {
+    endRepetition(progress, repetition.changes);
+    restoreFirstResult(step, repetition);
+  } else {
+    scheduler("repeatStep", undefined);
+    step.wasCompleted = false;
+    findDoubles(progress);
+  }
   return repetition.changes;
 }
 
@@ -69,6 +108,8 @@ export function recordStep(progress: MethodProgress, step: Step): void {
   // An undo that has begun or failed changes nothing.
   if (!entry || step.state === "running" || (step.state === "completed" && !journal)) return;
   entry.generation = step.generation;
+  // The code after new work is new too.
+  if (progress.retry?.originals && !step.wasCompleted && !step.caller.step) findDoubles(progress);
   if (step.state === "new") return endEntry(progress, entry, "undone", false);
   const isCompleted = step.state === "completed" && !step.hasNoEffect;
   const isLogin = step.hasToken === true && journal?.requests.length === 1;
@@ -91,7 +132,7 @@ function complete(step: Step, [value]: [unknown]): void {
 }
 
 function restoreEntry(progress: MethodProgress, step: Step, entry: Entry): void {
-  const { result, changes, ...earlier } = copyOf(entry.data ?? {});
+  const { result, changes, firstResult: _firstResult, ...earlier } = copyOf(entry.data ?? {});
   if (result) {
     if (!entry.hasEffect && !entry.hasChangedFields && !precedesWrite(progress.retry!, entry)) return;
     if (changes) restoreChanges(progress, step.source ?? step.body, changes);
@@ -110,16 +151,27 @@ function restoreUnknown(progress: MethodProgress, step: Step): void {
   step.doubtSince ??= isUnsafe ? since : replacedBy(progress.retry!, labelOf(step))?.since;
 }
 
+/** Only its function can give the method's objects their changes again. One decision covers all items of a loop. */
+async function confirmRepetition(retry: Retry, step: Step, changes: Changes): Promise<void> {
+  const differences = differencesFor(changes).join(" and ");
+  if (differences === "" || retry.confirmed?.has(step.name)) return;
+  const problem = `is part of a retried dead letter, and must run again to change the method's objects, but has already changed ${differences} `
+    + "(`--resend` runs it on today's values, and repeats neither its writes nor its changes to the fields)";
+  // An answer cannot stand in for those changes.
+  while (await askToRepeat(step, "E0364", problem)) continue;
+  (retry.confirmed ??= new Set()).add(step.name);
+}
+
 /** Gives a new step what the earlier executions of its method know about it. */
 export async function restoreStep(progress: MethodProgress, step: Step): Promise<void> {
   const retry = progress.retry!;
   const entry = reach(progress, step.id);
-  if (retry.doubled) await askAboutDoubled(retry, step);
+  if (retry.doubles) await askAboutDoubles(retry, step);
   // The method needed a turn for each step, so it cannot pass many within the budget of one.
   await sleepUntil(Date.now());
   step.generation = entry?.generation ?? step.generation;
   if (step.options.rerun) return;
-  if (retry.leftOut?.has(entry!) && step.options.repeat) {
+  if (retry.leftOut?.has(entry!) && isInLoop(step)) {
     scheduler("report", "ambiguous", labelOf(step), "the retry of a dead letter has reached it in another order, and matched it by position; give it a `key`");
   }
   if (!entry) return restoreUnknown(progress, step);
@@ -130,10 +182,19 @@ export async function restoreStep(progress: MethodProgress, step: Step): Promise
     keepData(progress, entry, { result: given });
     return complete(step, given);
   }
+  // The first item of a loop was recorded before anything showed the loop.
+  const isFirstOfLoop = step.id.endsWith(`\0${0}`) && progress.record.entries.has(`${step.id.slice(0, -1)}1`);
+  if (isFirstOfLoop && entry.hasEffect && entry.hasChangedFields) {
+    if (!entry.data!.storedJournal) return void (step.doubtSince = entry.since);
+    entry.data = { ...entry.data, result: undefined, firstResult: entry.data!.result };
+  }
   restoreEntry(progress, step, entry);
-  if (step.state === "completed" && !entry.hasEffect) endUse(step, false);
+  const last = entry.state === "failed" ? step.storedJournal?.requests.at(-1) : undefined;
+  if (last && !last.isRead && last.state.is !== "answered") step.partialRetry = retry;
+  step.wasCompleted = entry.state === "completed" && !step.caller.step && !retry.leftOut?.has(entry);
   // Without a write to compare, a position in a loop may stand for another item, and a new result or token needs its changes.
   const isSame = entry.hasEffect || !(isInLoop(step) || entry.hasToken || entry.data?.result);
   if (step.state === "completed" || entry.state !== "completed" || !isSame || retry.leftOut?.has(entry)) return;
-  step.repetition = { retry, changes: entry.data?.changes, resumes };
+  if (entry.isEntangled && entry.data?.changes) await confirmRepetition(retry, step, entry.data.changes);
+  step.repetition = { retry, changes: entry.data?.changes, firstResult: entry.data?.firstResult, resumes };
 }

@@ -1,12 +1,15 @@
 // Sends one attempt of a request.
 
+import type { Attempt } from "../answers.ts";
 import { rememberCalledBug } from "../errors.ts";
 import { headersOf } from "../contents.ts";
 import { isRevived, resumes } from "../operator.ts";
-import { inherited, option } from "../options.ts";
+import { inherited } from "../options.ts";
 import type { Message } from "../records.ts";
 import { saveWrite } from "../results.ts";
 import { isInThisTurn, scheduler, scopeOfWrites } from "../tasks.ts";
+import { announceHost, isRepeatable } from "./hosts.ts";
+import { hasUndos, updateShield } from "./effects.ts";
 import { recordPart } from "./parts.ts";
 import type { Batch } from "./parts.ts";
 import type { Request } from "./records.ts";
@@ -16,9 +19,8 @@ const ONE_ATTEMPT = { attempts: 1 };
 const TIMED_OUT = { type: "error", message: "the response has timed out", passing: true };
 
 /** Gives every attempt the same idempotency key, until an undo, a refusal or an operator renews it. */
-function withKey(request: Request): unknown {
-  const { message, keyHeader, libraryKey } = request.outgoing!;
-  if (keyHeader === undefined) return message;
+function withKey(request: Request, keyHeader: string): unknown {
+  const { message, libraryKey } = request.outgoing!;
   const headers = { ...headersOf(request.outgoing!) };
   if (libraryKey !== undefined && keyHeader.toLowerCase() === "idempotency-key") {
     // Unlike a package's random key, the one that the node adds is the same after a restore.
@@ -49,6 +51,8 @@ function receivePart(request: Request, part: unknown): void {
   const { state } = request;
   if (state.is !== "open") return;
   continueRepetition(request);
+  if (request.type === "http") (state.call as Attempt).request = undefined;
+  request.isStreamed = true;
   if (request.type === "http") recordPart((state.parts ??= { all: [], bytes: 0 }), part as Batch);
   if (request.type === "service") part = withAttempt(request, part as Batch);
   if (!state.isRecalled) request.listener?.outgoing.options.progress?.(part);
@@ -58,7 +62,7 @@ function receive(request: Request, call: Promise<unknown>, value: unknown, isThr
   const { state, step } = request;
   // An operator has decided in the meantime.
   if (state.is !== "open" || state.call !== call) return;
-  continueRepetition(request);
+  if (step.repetition) continueRepetition(request);
   // The script has closed the response before its end.
   if (state.parts && value === null) {
     state.parts.all = undefined;
@@ -68,6 +72,7 @@ function receive(request: Request, call: Promise<unknown>, value: unknown, isThr
   endAttempt(request, state, value, isThrown);
   // One resume covers all the replies that the run has held. Nothing may take the bug for a recorded refusal later either.
   if (isThrown && !isRevived && (state.resumes !== resumes || !request.listener) && scheduler("calledBug", value) === "rolled back") reopen(request);
+  if (request.state.is === "unsent") updateShield(step, false);
   if (step.journal) request.answeredAt = ++step.journal.events;
 }
 
@@ -79,23 +84,33 @@ export function sendAttempt(request: Request): void {
   const isUndo = step.caller.step ? inherited(step, it => it.isUndo) : step.isUndo;
   const options: Message = { key: request.key, step: step.name || undefined, isUndo, timeout };
   if (type !== "worker") {
-    Object.assign(options, { isResent, priority, once: !isRead && option(step, "idempotent") === false, sends: request.sends });
+    const once = !isRead && !isRepeatable(request);
+    if (once) announceHost(request);
+    options.isResent = isResent;
+    options.priority = priority;
+    options.once = once;
+    options.sends = request.sends;
     // The step retries, so the shard must not.
     if (type === "service") options.retry = ONE_ATTEMPT;
     if (progress) options.progress = (part: unknown): void => receivePart(request, part);
+  } else if (!outgoing.options.isOneWay && hasUndos(step.caller)) {
+    options.hasUndos = true;
   }
-  const send = (): Promise<unknown> => outgoing.send(withKey(request), options);
-  const call = isRead || !step.scope ? send() : runtime.runIn(scopeOfWrites(step), send);
+  const send = (): Promise<unknown> => outgoing.send(outgoing.keyHeader === undefined ? outgoing.message : withKey(request, outgoing.keyHeader), options);
+  const call: Attempt = isRead || !step.scope ? send() : runtime.runIn(scopeOfWrites(step), send);
   const end = call.then(
     value => receive(request, call, value, false),
     error => receive(request, call, error, true),
   );
+  call.request = request;
   beginAttempt(request, call, end);
   if (isRead) return;
+  if (step.whole ?? step.caller.step) updateShield(step, true);
+  if (step.repetition?.isPartial) step.repetition = undefined;
   const { frame } = step.caller;
   frame.hasRequests = true;
   frame.writes = (frame.writes ?? 0) + 1;
-  if (!isResent) saveWrite(step);
+  if (!isResent && (step.options.key !== undefined || step.caller.step)) saveWrite(step);
 }
 
 /** Counts a timeout. A slow write gets a second one to finish. After that, its connection may be dead, so it is resent. */
@@ -103,5 +118,5 @@ export function timeOut(request: Request): void {
   const { state } = request;
   if (state.is !== "open") return;
   state.timeouts = (state.timeouts ?? 0) + 1;
-  if (request.isRead || (state.timeouts > 1 && option(request.step, "idempotent") !== false)) recall(request);
+  if (request.isRead || (state.timeouts > 1 && isRepeatable(request))) recall(request);
 }

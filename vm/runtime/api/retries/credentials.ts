@@ -8,6 +8,7 @@ import { renewDraws } from "./draws.ts";
 import { identify, identityOf } from "./identity.ts";
 import type { Journal, Request, Try } from "./records.ts";
 import { hasSucceeded, outcomeOf, reopen } from "./states.ts";
+import { missedIn } from "./waits.ts";
 
 const TOKEN = /[\w.~+/-]{8,}/g;
 const SIGNATURE_IN_URL = /[?&][\w-]*(?:sig|signature|token)=([^&]{8,})/i;
@@ -95,7 +96,7 @@ export function renewCredentials(journal: Journal, rejected: Request): void {
 
 /** Renews the credentials if their age may explain why a try has failed. */
 export function renewIfExpired(current: Try): boolean {
-  const expired = current.missed?.findLast(request => mayHaveExpired(current, request));
+  const expired = missedIn(current).findLast(request => mayHaveExpired(current, request));
   if (expired) renewCredentials(current.journal, expired);
   return expired !== undefined;
 }

@@ -1,6 +1,6 @@
 // Decides why a try has failed. SDKs throw their own classes, so the requests of the try explain most errors.
 
-import { advise, isCancellation, kindOf } from "../errors.ts";
+import { advise, isCancellation, isDeliberate, kindOf } from "../errors.ts";
 import { resumes } from "../operator.ts";
 import { ownKindOf } from "../options.ts";
 import type { ErrorKind, Task } from "../records.ts";
@@ -14,14 +14,15 @@ import { elsewhere, hasLostRace } from "./listeners.ts";
 import type { Ending, Request, Try } from "./records.ts";
 import { isDeclined } from "./resends.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
+import { giveUp, isMissed, missedIn } from "./waits.ts";
 
-/** Besides the kinds of error, a try can need another one at once, or an operator. */
-export type Verdict = ErrorKind | "restart" | "declined" | "stuck";
+/** Besides the kinds of error, a try can need another one at once, its fallback, or an operator. */
+export type Verdict = ErrorKind | "restart" | "spent" | "declined" | "stuck";
 
 /** Returns the request for whose answer the function has waited in vain, if another attempt may get one. */
-export function transientRequest({ missed, waiting }: Try): Request | undefined {
-  const isTransient = (it: Request): boolean => !it.isAborted && (outcomeOf(it)?.failure ?? "transient") === "transient";
-  return missed?.findLast(isTransient) ?? waiting.find(it => hasLostRace(it.listener!));
+export function transientRequest(current: Try): Request | undefined {
+  const isTransient = (it: Request): boolean => !isMissed(it, "aborted") && (outcomeOf(it)?.failure ?? "transient") === "transient";
+  return missedIn(current).findLast(isTransient) ?? current.waiting.find(it => hasLostRace(it.listener!));
 }
 
 /** Returns whether a transient failure or a refusal explains an error in the current try. */
@@ -50,7 +51,7 @@ function adoptFailure(current: Try): void {
   if (!request || request === current.earlierFailure || isInThisTurn(current.lastAt)) return;
   current.last = request;
   if (request.state.is === "answered") return;
-  (current.missed ??= []).push(request);
+  giveUp(current, request);
   // The next task of the queue may have taken it over as an equal write. One answer must not serve both.
   if (request.step.scope || request.listener) return;
   remove(request.step.caller.frame.unanswered, request);
@@ -61,17 +62,21 @@ function adoptFailure(current: Try): void {
 }
 
 /** Classifies an error that no failed request explains. */
-function judgeUnexplained({ step, journal, last, missed }: Try, error: unknown): Verdict {
+function judgeUnexplained(current: Try, error: unknown): Verdict {
+  const { step, journal, last } = current;
   const { rerun, retry, otherwise } = step.options;
   // A signal that was aborted stays so.
-  if (missed?.some(it => it.isAborted) || (error as Error | undefined)?.name === "AbortError") return "bug";
+  if (missedIn(current).some(it => isMissed(it, "aborted")) || (error as Error | undefined)?.name === "AbortError") return "bug";
   if (rerun) return "transient";
+  const final = isDeliberate(error) && !step.isUndo ? "refusal" : "bug";
   // Another try would get the recorded answer of a write, and fail in the same way.
   if (last && (!last.isRead || last.position < journal.lastWrite)) {
+    if (retry && otherwise) return "spent";
     if (hasSucceeded(last) && !(error instanceof TypeError)) advise(error, `if it is harmless to send ${last.kind} again, give the step \`rerun: true\``);
-    return "bug";
+    // With `retry`, the author expects another try, and must not get a failure instead.
+    return retry && attemptsOf(step) > 1 ? "bug" : final;
   }
-  return retry && (otherwise || journal.failures + 1 < attemptsOf(step)) ? "transient" : "bug";
+  return retry && (otherwise || journal.failures + 1 < attemptsOf(step)) ? "transient" : final;
 }
 
 /** Classifies an error of the function, and prepares the requests that another try must send again. */
@@ -95,7 +100,7 @@ function judgeThrow(current: Try, error: unknown): Verdict {
   if (marked) return marked;
   const transient = transientRequest(current);
   // The function has handled a failure after which it has waited for another request.
-  const isHandled = [transient, ...(current.missed ?? [])].some(it => it && it.position > (last?.answeredAt ?? Infinity));
+  const isHandled = [transient, ...missedIn(current)].some(it => it && it.position > (last?.answeredAt ?? Infinity));
   const failure = last && !isHandled ? outcomeOf(last)?.failure : undefined;
   // A refusal says nothing about another write, but makes a failed read irrelevant.
   if (transient && (failure !== "refusal" || !transient.isRead)) return "transient";

@@ -4,12 +4,15 @@ import { isForToken } from "../contents.ts";
 import { labelOf, resumes } from "../operator.ts";
 import { inherited } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
-import { convertLog, takeLoggedWrite } from "../stored.ts";
+import { takeLoggedWrite } from "../stored.ts";
 import { countUse, scheduler } from "../tasks.ts";
 import { DRAWS_MAX, adoptDraws, drawersOf, takeDraws } from "./draws.ts";
+import { mayHaveActed } from "./effects.ts";
 import { compact, identityOf, quote } from "./identity.ts";
 import type { Draws, Journal, Replay, Request, Try } from "./records.ts";
+import { noteNewWrite } from "./repeats.ts";
 import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
+import { givenUpIn, isMissed, isWithdrawn } from "./waits.ts";
 
 /** The most that a step stores of the answers to its reads. A later try sends further ones again. */
 const READ_BYTES_MAX = 2 << 20;
@@ -40,9 +43,10 @@ export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | unde
   journal.missedReads?.delete(identityOf(request).contents);
   if (outgoing.isRead) return request;
   journal.lastWrite = request.position;
-  if (current.missed?.some(it => !it.isRead)) request.isOptional = true;
+  noteNewWrite(request, outgoing);
+  if (current.givenUp !== null && givenUpIn(current)?.some(it => !it.isRead && isMissed(it))) request.isOptional = true;
   if (current.replay) adoptDraws(current);
-  if (isForToken(outgoing)) request.isForToken = true;
+  if (outgoing.type === "http" && isForToken(outgoing)) request.isForToken = true;
   const doubtSince = step.caller.step ? inherited(step, it => it.doubtSince) : step.doubtSince;
   if (doubtSince !== undefined && (logged || !step.options.rerun)) assumeSent(request, doubtSince);
   return request;
@@ -71,7 +75,8 @@ export function innerStep(caller: Task, fresh: Step): Step {
   } else {
     current.replay?.redrawn.set(step, draws);
     // A function that skips finished items gives the next one this result.
-    if (fresh.options.repeat && step.state === "completed" && step.id.endsWith(`\0${0}`)) {
+    const isInLoop = fresh.options.repeat || journal.steps.has(`${step.id.slice(0, -1)}1`);
+    if (isInLoop && step.state === "completed" && step.id.endsWith(`\0${0}`)) {
       scheduler("report", "ambiguous", labelOf(step), "the step around it has run again, and matched it by position; give it a `key`");
     }
   }
@@ -113,7 +118,7 @@ function isExpected(request: Request): boolean {
 
 /** A write that was withdrawn before it left proves no intent, so a later try must check it like a new one. */
 function forgetWithdrawn(journal: Journal): void {
-  for (const request of journal.requests.filter(it => it.isWithdrawn && it.state.is === "unsent").reverse()) {
+  for (const request of journal.requests.filter(it => isWithdrawn(it) && it.state.is === "unsent").reverse()) {
     remove(journal.requests, request);
     // It then gets the same key as in a restored cluster, where the try may not fail.
     const last = (journal.counts?.get(request.kind) ?? 0) - 1;
@@ -124,8 +129,8 @@ function forgetWithdrawn(journal: Journal): void {
 /** A function that leaves out a read which it has missed may have dropped an item. New times or random values can change a read. */
 function noteMissedReads(journal: Journal): void {
   for (const request of journal.requests) {
-    const isMissed = request.isRead && !request.isOptional && (request.state.is === "open" || outcomeOf(request)?.failure === "transient");
-    if (!isMissed || request.position < journal.lastWrite || request.draws) continue;
+    const hasNoAnswer = request.isRead && !request.isOptional && (request.state.is === "open" || outcomeOf(request)?.failure === "transient");
+    if (!hasNoAnswer || request.position < journal.lastWrite || request.draws) continue;
     (journal.missedReads ??= new Map()).set(identityOf(request).contents, quote(request));
   }
 }
@@ -159,20 +164,11 @@ function beginReplay({ options }: Step, journal: Journal): Replay {
 }
 
 export function beginTry(step: Step, journal: Journal): Try {
+  // The author of a step with `rerun` expects new values and repeated assignments.
   const drawsLeft = step.options.rerun ? 0 : DRAWS_MAX;
-  const current: Try = { step, journal, number: ++journal.tries, resumes, isAbandoned: false, held: 0, heldUntil: 0, drawsLeft, waiting: [] };
+  const changedAt = step.options.rerun ? undefined : null;
+  const current: Try = { step, journal, number: ++journal.tries, resumes, isAbandoned: false, changedAt, held: 0, heldUntil: 0, drawsLeft, waiting: [], givenUp: null };
+  if (step.writes) current.writes = step.writes;
   if (current.number > 1) current.replay = beginReplay(step, journal);
   return current;
-}
-
-/** Returns whether a step may have had an effect that no inner step undoes. */
-export function mayHaveActed(step: Step): boolean {
-  convertLog(step);
-  const { journal, doubtSince } = step;
-  if (doubtSince !== undefined) return true;
-  if (!journal) return false;
-  const isInEffect = (request: Request): boolean => !request.isRead && !request.isForToken && (hasSucceeded(request) || isInDoubt(request));
-  const isInnerInEffect = (inner: Step): boolean =>
-    !inner.options.undo && (inner.state === "completed" ? !inner.hasNoEffect : mayHaveActed(inner));
-  return journal.requests.some(isInEffect) || [...(journal.steps?.values() ?? [])].some(isInnerInEffect);
 }

@@ -1,14 +1,17 @@
 // Connects the script to a request, and records how its wait has ended: with an answer, a failure, a timeout or an abort.
 
 import { onAbort } from "../aborts.ts";
+import { noteRefusal } from "../answers.ts";
 import { copyOf } from "../contents.ts";
 import { unfinished } from "../ends.ts";
 import { advise, mark } from "../errors.ts";
-import type { Message, Outgoing } from "../records.ts";
+import type { ErrorKind, Message, Outgoing } from "../records.ts";
 import { isInThisTurn, outlivedTry, quiescence, scheduler } from "../tasks.ts";
 import { remove, retire } from "./journal.ts";
 import type { Listener, Request, Try } from "./records.ts";
+import { noteFailedRoute, noteFailedStep, noteWrite } from "./repeats.ts";
 import { hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
+import { AWAITED, DELIVERED, giveUp, isWithdrawn } from "./waits.ts";
 
 /** The number of keys of cancelled writes that a frame remembers. */
 const CANCELLED_KEYS_MAX = 256;
@@ -52,8 +55,8 @@ export function attach(listener: Listener, request: Request): void {
   listener.request = request;
   request.listener = listener;
   request.outgoing = listener.outgoing;
-  request.isAborted &&= false;
-  request.isWithdrawn &&= false;
+  request.wait = AWAITED;
+  if (request.step.name === "") (request.step.caller.frame.running ??= new Map()).set(request.step, request);
   listener.current?.waiting.push(request);
 }
 
@@ -62,9 +65,11 @@ export function detach(listener: Listener): void {
   const { request, current } = listener;
   listener.isDetached = true;
   unfinished?.delete(listener);
+  if (request?.step.name === "") request.step.caller.frame.running?.delete(request.step);
   if (request?.listener !== listener) return;
   request.listener = undefined;
-  remove(current?.waiting, request);
+  if (current?.waiting.length === 1 && current.waiting[0] === request) current.waiting.pop();
+  else remove(current?.waiting, request);
   listener.wake?.();
 }
 
@@ -88,33 +93,47 @@ function noteElsewhere(event: keyof typeof elsewhere, request: Request): void {
 }
 
 /** Records that the script has got no definite answer, so that its own retry continues this request. */
-export function miss(listener: Listener, request: Request): void {
+function miss(listener: Listener, request: Request): void {
   const current = tryOf(listener);
+  request.wait = { is: "missed", reason: isWithdrawn(request) ? "withdrawn" : "failure" };
   if (!current) {
     const unanswered = (request.step.caller.frame.unanswered ??= []);
     if (!request.isRead && !unanswered.includes(request)) unanswered.push(request);
     reportDoubt(request);
+    if (request.step.name === "") noteFailedRoute(request.step.caller.frame, request.kind);
     return noteElsewhere("failed", request);
   }
+  // A loop in this function would call its inner steps again.
+  if (current.journal.steps) noteFailedRoute(request.step.caller.frame, request.kind);
   noteEnd(current, request);
-  (current.missed ??= []).push(request);
+  giveUp(current, request);
   (current.unhandled ??= []).push(request);
+}
+
+function noteFailedAnswer(current: Try | undefined, request: Request, failure: ErrorKind): void {
+  const { frame } = request.step.caller;
+  if (!current) noteElsewhere("failed", request);
+  if (request.step.name === "" && failure !== "transient") noteRefusal(request);
+  if (failure === "bug") frame.hasRequests = frame.isRejected = true;
+  if (failure === "refusal" && !current && !request.isRead) frame.refusedWrites = (frame.refusedWrites ?? 0) + request.sends;
 }
 
 export function deliver(listener: Listener, request: Request): void {
   const { value, isThrown, failure } = outcomeOf(request)!;
   const current = tryOf(listener);
   const { frame } = request.step.caller;
-  const isUnseen = !request.isRead && hasSucceeded(request) && hasLostRace(listener);
-  if (isUnseen) request.isUnseen = true;
+  const isUnseen = !failure && !request.isRead && hasLostRace(listener) && hasSucceeded(request);
+  request.wait = isUnseen ? { is: "missed", reason: "unseen" } : DELIVERED;
   detach(listener);
   if (request.state.is !== "answered") miss(listener, request);
-  else if (current && isUnseen) (current.missed ??= []).push(request);
+  else if (current && isUnseen) giveUp(current, request);
   else if (current) noteEnd(current, request);
   else if (!isUnseen) remove(frame.unanswered, request);
-  if (failure && !current) noteElsewhere("failed", request);
-  if (failure === "bug") frame.hasRequests = frame.isRejected = true;
-  if (failure === "refusal" && !current && !request.isRead) frame.refusedWrites = (frame.refusedWrites ?? 0) + request.sends;
+  if (!listener.current && request.hash !== undefined && request.state.is === "answered") {
+    if (failure) noteFailedStep(request.step, [request]);
+    else noteWrite(request, true, false);
+  }
+  if (failure) noteFailedAnswer(current, request, failure);
   // The script may change its copy, and a later try must see what the receiver has said.
   if (isThrown) listener.reject(failure ? mark(value, failure, frame) : value);
   else listener.resolve(request.type === "http" && typeof (value as Message | null)?.body !== "object" ? value : copyOf(value));
@@ -137,14 +156,15 @@ function abort(listener: Listener, reason: unknown): void {
     if (current && isInThisTurn(current.intervalFiredAt)) remove(current.unhandled, request);
     return;
   }
-  request.isOptional = request.isAborted = true;
-  if (!request.isRead) (current.missed ??= []).push(request);
+  request.isOptional = true;
+  request.wait = { is: "missed", reason: "aborted" };
+  if (!request.isRead) giveUp(current, request);
 }
 
 function noteCancelled({ current }: Listener, request: Request): void {
   if (request.isRead) return;
   if (current?.step.scope) {
-    (current.cancelled ??= []).push(request);
+    giveUp(current, request);
   } else if (request.libraryKey !== undefined) {
     const keys = (request.step.caller.frame.cancelledKeys ??= new Set());
     if (keys.size >= CANCELLED_KEYS_MAX) keys.delete(keys.values().next().value!);
@@ -161,7 +181,8 @@ export function cutOff(listener: Listener, error: unknown): void {
   if (!request) return;
   const { state } = request;
   const isNew = state.is === "open" && request.type !== "worker" && request.sends === 1 && isInThisTurn(state.startedAt);
-  if (isNew) request.isOptional = request.isWithdrawn = true;
+  request.wait = { is: isNew ? "withdrawn" : "cancelled" };
+  if (isNew) request.isOptional = true;
   else if (isInDoubt(request)) noteElsewhere("cutOff", request);
   if (isNew || (state.is === "open" && (state.parts || request.isRead))) recall(request);
   // `race` cancels the branches that a timer has beaten.

@@ -15,34 +15,26 @@ import { attach, hasLostRace } from "./listeners.ts";
 import type { Listener, Request } from "./records.ts";
 import { pursue } from "./resends.ts";
 import { hasSucceeded, outcomeOf } from "./states.ts";
+import { giveUp, givenUpIn, isCutOff, isMissed, isWithdrawn, missedIn, waitOf } from "./waits.ts";
 
 const LATE_RETRY = 3_600_000;
-
-/** The earlier requests that a new one may retry. All are of its kind, and the script waits for none of them. */
-export interface Predecessors {
-  /** Those that have failed, timed out or been aborted. */
-  givenUp: Request[];
-  cancelled: Request[];
-  /** The one that equals the new request. */
-  retried: Request | undefined;
-}
 
 /** Returns false if a request cannot have predecessors, as nearly all do not. */
 export function mayHavePredecessors(frame: Frame, { current, outlived, outgoing }: Listener): boolean {
   if (outlived || frame.cancelledKeys?.has(outgoing.libraryKey!)) return true;
   if (!current) return (frame.unanswered?.length ?? 0) > 0;
-  return (current.missed ?? current.cancelled ?? current.timerFiredAt) !== undefined;
+  return (givenUpIn(current) ?? current.timerFiredAt) !== undefined;
 }
 
 /** Leaves out the requests that this turn has begun, so that a batch does not examine each of its own. */
-function withoutNew(requests: Request[]): Request[] {
+export function withoutNew(requests: Request[]): Request[] {
   const first = requests.findIndex(({ state, sends, listener }) => listener && sends === 1 && state.is === "open" && isInThisTurn(state.startedAt));
   return requests.slice(0, first < 0 ? undefined : first);
 }
 
 function findGivenUp(frame: Frame, { current, outlived, outgoing }: Listener): Request[] {
   const isGivenUp = ({ kind, listener }: Request): boolean => kind === outgoing.kind && (!listener || hasLostRace(listener));
-  const own = current ? [...(current.missed ?? []), ...(outgoing.isRead ? [] : withoutNew(current.waiting))] : [];
+  const own = current ? [...missedIn(current), ...(outgoing.isRead ? [] : withoutNew(current.waiting))] : [];
   // Code that has outlived an inner step may retry a request that it began there.
   if (current && !outlived) return own.filter(isGivenUp);
   // No retry follows a day later.
@@ -50,24 +42,21 @@ function findGivenUp(frame: Frame, { current, outlived, outgoing }: Listener): R
     !listener && state.is !== "open" && (state.is === "unsent" || Date.now() - state.since >= KEY_LIFETIME);
   const unanswered = frame.unanswered ?? [];
   for (const over of withoutNew(unanswered).filter(isOver)) remove(unanswered, over);
-  return [...own, ...(outlived?.missed ?? []), ...withoutNew(unanswered)].filter(isGivenUp);
+  return [...own, ...missedIn(outlived), ...withoutNew(unanswered)].filter(isGivenUp);
 }
 
 function findCancelled({ current, outlived, outgoing }: Listener): Request[] {
-  return [...(current?.cancelled ?? []), ...(outlived?.cancelled ?? [])].filter(it => it.kind === outgoing.kind && !it.listener);
+  return [...(givenUpIn(current) ?? []), ...(givenUpIn(outlived) ?? [])].filter(it => it.kind === outgoing.kind && isCutOff(it));
 }
 
-function findEqual({ outgoing }: Listener, candidates: Request[]): Request | undefined {
-  if (candidates.length === 0) return undefined;
+export function isEqual({ outgoing }: Listener, earlier: Request): boolean {
   const { contents, credentials } = identify(outgoing);
-  const equal = candidates.filter(it => !it.isUnseen && identityOf(it).contents === contents && identityOf(it).credentials === credentials);
-  // The script may have replaced one that was never performed, whereas one in doubt must be settled in any case.
-  return equal.find(it => it.state.is !== "unsent") ?? equal[0];
+  return !isMissed(earlier, "unseen") && identityOf(earlier).contents === contents && identityOf(earlier).credentials === credentials;
 }
 
 /** Returns the write that a retry loop around several requests repeats, although only a later one has failed. */
 export function completedBeforeFailure({ current, outgoing }: Listener): Request | undefined {
-  const failed = current?.missed?.findLast(it => !it.isAborted && !it.isUnseen && (outcomeOf(it)?.failure ?? "transient") === "transient");
+  const failed = missedIn(current).findLast(it => !isMissed(it, "aborted") && !isMissed(it, "unseen") && (outcomeOf(it)?.failure ?? "transient") === "transient");
   if (!failed) return undefined;
   const { contents } = identify(outgoing);
   const precedes = (it: Request): boolean => it.usedIn === current!.number && hasSucceeded(it) && it.answeredAt! < failed.position;
@@ -78,22 +67,22 @@ export function mustStayCancelled(frame: Frame, listener: Listener): boolean {
   const { current, outgoing } = listener;
   // Another try repeats the random values, and so the keys, of the cancelled one.
   if (!current?.replay && frame.cancelledKeys?.has(outgoing.libraryKey!)) return true;
-  const mayRetry = (it: Request): boolean => (outgoing.libraryKey === undefined ? it.isWithdrawn === true : outgoing.libraryKey === it.libraryKey);
+  const mayRetry = (it: Request): boolean => (outgoing.libraryKey === undefined ? isWithdrawn(it) : outgoing.libraryKey === it.libraryKey);
   return findCancelled(listener).some(it => mayRetry(it) && identityOf(it).contents === identify(outgoing).contents);
 }
 
-/** Throws a cancellation if the request is a retry that nothing wants any more. */
-export function predecessorsOf(frame: Frame, listener: Listener): Predecessors {
-  const givenUp = findGivenUp(frame, listener);
-  const cancelled = findCancelled(listener);
-  const retried = findEqual(listener, [...givenUp, ...cancelled]);
-  if (!retried && isTakenOver(listener) && hasLostRace(listener)) throw cancellation("the script has retried this request itself");
-  return { givenUp, cancelled, retried };
+/** Returns the earlier requests that a new one may retry. Throws a cancellation if it is a retry that nothing wants any more. */
+export function predecessorsOf(frame: Frame, listener: Listener): Request[] {
+  const all = [...findGivenUp(frame, listener), ...findCancelled(listener)];
+  const isUnwanted = isTakenOver(listener) && hasLostRace(listener) && !all.some(it => isEqual(listener, it));
+  if (isUnwanted) throw cancellation("the script has retried this request itself");
+  return all;
 }
 
 /** An SDK that has lost a race continues to retry, although the script's own retry has taken over its request. */
 function isTakenOver(listener: Listener): boolean {
-  return findEqual(listener, (listener.outlived ?? listener.current)?.retried ?? []) !== undefined;
+  const isRetried = (it: Request): boolean => !it.isRead && !isMissed(it) && !isCutOff(it) && isEqual(listener, it);
+  return givenUpIn(listener.outlived ?? listener.current)?.some(isRetried) === true;
 }
 
 /**
@@ -110,15 +99,20 @@ function reportLateRetry({ step, kind, state }: Request): void {
   scheduler("report", "ambiguous", labelOf(step), `${kind} was taken for the retry of an equal write, over an hour after that had failed`);
 }
 
+/** A vendor's SDK knows what its receiver can take. An author's loop only knows that something has failed. */
+function isRetryOfPackage({ isFromOwnCode, current }: Listener, request: Request): boolean {
+  return !isFromOwnCode && !scheduler("hasOwnWaitSince", waitOf(request), current?.scope);
+}
+
 export async function continueOwnRetry(listener: Listener, request: Request): Promise<void> {
   if (!listener.current) reportLateRetry(request);
   for (const owner of [listener.current, listener.outlived]) {
-    remove(owner?.missed, request);
-    remove(owner?.cancelled, request);
-    if (owner && !request.isRead) (owner.retried ??= []).push(request);
+    if (request.isRead) remove(givenUpIn(owner), request);
+    else if (owner) giveUp(owner, request);
   }
   if (listener.current) remove(request.step.caller.frame.unanswered, request);
   timeOut(request);
+  if (request.state.is === "unknown" && isRetryOfPackage(listener, request)) request.hasConsent = true;
   attach(listener, request);
   // `fetch` expects the parts of a response after its call has returned.
   if (request.state.is === "answered") await quiescence();

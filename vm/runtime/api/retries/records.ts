@@ -1,8 +1,32 @@
 // The records of running steps and their requests. They are plain objects in the instance's heap, and so are durable.
 
-import type { Outgoing, Step } from "../records.ts";
-import type { LoggedWrite } from "../stored.ts";
-import type { State } from "./states.ts";
+import type { Decision } from "../operator.ts";
+import type { Outcome, Outgoing, Step } from "../records.ts";
+import type { Parts } from "./parts.ts";
+
+declare module "../records.ts" {
+  interface Frame {
+    /** The writes outside steps whose answers the script has not got. */
+    unanswered?: Request[];
+    /** The keys that packages have generated for the latest of those writes that were cancelled. */
+    cancelledKeys?: Set<string>;
+  }
+
+  interface Step {
+    /** Set in a method that may become a dead letter. */
+    writes?: StepWrites;
+    /** What its tries have done. */
+    journal?: Journal;
+    /** The values that the enclosing step drew before it, and the last try of that step which has called it. */
+    draws?: Draws;
+    usedIn?: number;
+  }
+
+  interface Outgoing {
+    /** Set once it has been compared. */
+    identity?: Identity;
+  }
+}
 
 /** What the tries of an unfinished step have done. */
 export interface Journal {
@@ -39,10 +63,19 @@ export interface Journal {
   missedReads?: Map<string, string>;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
-  /** The writes that a stored program has made in this step, and that no try has reached since. */
-  loggedWrites?: LoggedWrite[];
-  /** The UUIDs that it has generated, in order. */
-  loggedUuids?: (string | undefined)[];
+  /** Where its latest try has changed older data, until the author or an operator allows a repetition. */
+  changedAt?: string;
+}
+
+/** What the script's own code has written in a step. `vm/src/tasks/turn/changes.rs` fills it. */
+export interface StepWrites {
+  /** Whether it has changed data that is older than its method, and whether that was more than the assignment of a named field. */
+  hasChangedState?: true;
+  hasChangedObjects?: true;
+  /** Whether it has changed an object that its method has made or was given. */
+  hasChangedLocals?: true;
+  /** The properties that it has assigned, and for each whether it has computed the value from the earlier one. */
+  keys: Record<string, boolean>;
 }
 
 /** One run of a step's function. `vm/src/tasks/turn/tries.rs` uses its clock, the facts about its timers, and `drawsLeft`. */
@@ -56,6 +89,9 @@ export interface Try {
   /** The result of the function. */
   work?: unknown;
   isAbandoned: boolean;
+  /** Where it has first changed older data. While this is `null`, `vm/src/tasks/turn/changes.rs` watches for that. */
+  changedAt?: string | null;
+  writes?: StepWrites;
   /** Ends the wait for the function. */
   end?: (ending: Ending) => void;
   /** The time for which its clock has stood still, or will have at `heldUntil`. */
@@ -68,8 +104,6 @@ export interface Try {
   /** The values that it has drawn since its last request or inner step, and the room for more. */
   drawn?: Draws;
   drawsLeft: number;
-  /** Its position in the journal's `loggedUuids`. */
-  uuidCount?: number;
   /** The requests for which the function waits. */
   waiting: Request[];
   /** The request that has ended last, and when. */
@@ -77,14 +111,10 @@ export interface Try {
   lastAt?: number;
   /** A failure outside it that has preceded its start, and so cannot explain its errors. */
   earlierFailure?: Request;
-  /** The requests whose definite answers the function has missed, and which it may retry by itself. */
-  missed?: Request[];
-  /** Those of them after whose failure it has made no other request. */
+  /** The requests for which it has stopped waiting without a definite answer, even if it has retried them since. */
+  givenUp?: Request[] | null;
+  /** Those of its missed requests after whose failure it has made no other request. */
   unhandled?: Request[];
-  /** Those that it has retried. */
-  retried?: Request[];
-  /** The writes that a cancellation has cut off. */
-  cancelled?: Request[];
   /** Set from the second try on. */
   replay?: Replay;
 }
@@ -151,6 +181,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   key: string;
   position: number;
   state: State;
+  /** Not set before its first wait. Read it with `waitOf`. */
+  wait?: Wait;
   /** The message, for as long as it may be resent. Then only `identity` and the start of `text` remain. */
   outgoing?: Outgoing;
   identity?: Identity;
@@ -159,6 +191,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   /** The value of the idempotency header with which it was first sent. */
   firstKey?: unknown;
   sends: number;
+  /** Whether a part of a response has reached the script. */
+  isStreamed?: boolean;
   /** How often its service has begun to stream. */
   streams?: number;
   /** Its failed attempts since the last resume or try. */
@@ -171,12 +205,6 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   answeredAt?: number;
   /** Whether a later try may leave it out, because it has followed a failed write, or the script or an operator has given it up. */
   isOptional?: boolean;
-  /** Whether its try has ended just after it began. */
-  isWithdrawn?: boolean;
-  /** Whether the script has aborted it for another reason than a timeout of its step. */
-  isAborted?: boolean;
-  /** Whether its answer has arrived after it had lost a race. The script may still have awaited it later. */
-  isUnseen?: boolean;
   /** Whether the function has made another write after it had failed. */
   isPassedOver?: boolean;
   /** Whether it only fetches an access token, and so counts as no effect. */
@@ -186,7 +214,78 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   /** Whether its next attempt has new credentials. */
   isRenewed?: boolean;
   isReported?: boolean;
+  /** The hash of a write's contents. */
+  hash?: number;
+  /** Whether it may be resent although its receiver may ignore keys: a package has repeated it, or the last attempt was turned away. */
+  hasConsent?: boolean;
+  /** Set between the resume of a run that had stopped at its answer, and the next delivery of that answer. */
+  resume?: { decision: Decision | undefined };
+  /** Whether it is resent because the run has been resumed after its refusal. */
+  isResumed?: boolean;
+  /** Why the function could not use its failure in a turn that was discarded. Without a reason, the resends go on. */
+  withdrawal?: string;
 }
+
+/** What is known about the effect of a request. `states.ts` has the transitions. */
+export type State = Unsent | Open | Unknown | Answered;
+
+/** No attempt has had an effect. */
+export interface Unsent {
+  is: "unsent";
+  /** How the last attempt has ended, if there was one. */
+  outcome?: Outcome;
+  /** Whether only an operator says so. The receiver may then still be working on an attempt. */
+  isDecided?: boolean;
+}
+
+/** An attempt is queued or in flight. */
+export interface Open {
+  is: "open";
+  call: Promise<unknown>;
+  /** Resolves after the transition that the end of the call causes. */
+  end: Promise<void>;
+  startedAt: number;
+  /** The number of resumes at its start. */
+  resumes: number;
+  before: Unsent | Unknown;
+  /** The timeouts that it has outlasted. */
+  timeouts?: number;
+  isRecalled?: boolean;
+  parts?: Parts;
+}
+
+/** An attempt may have had an effect. */
+export interface Unknown {
+  is: "unknown";
+  /** When that attempt was sent, which is when the receiver's memory of the key began. */
+  since: number;
+  outcome?: Outcome;
+  /** Why a resend cannot settle it. */
+  obstacle?: string;
+  /** Whether each attempt was turned away, as with status 503. Only a proxy says that after an effect. */
+  isTurnedAway?: boolean;
+}
+
+/** It has succeeded, or was refused. */
+interface Answered {
+  is: "answered";
+  since: number;
+  outcome: Outcome;
+  parts?: Parts;
+  /** Whether it is a resent `DELETE` that has found nothing to delete. */
+  isGone?: boolean;
+}
+
+/**
+ * What is known about the script's latest wait for a request. `listeners.ts` has the transitions.
+ *
+ * The script has *missed* the answer if it has got a `failure`, has `aborted` the request for another reason than a timeout of its
+ * step, or if the answer was `unseen` because it arrived after a race was lost. It may then retry the request by itself. A request is
+ * `withdrawn` if its wait has ended in the turn in which it began.
+ */
+export type Wait =
+  | { is: "awaited" | "delivered" | "cancelled" | "withdrawn" }
+  | { is: "missed"; reason: "failure" | "aborted" | "unseen" | "withdrawn" };
 
 /** The code that waits for a request. */
 export interface Listener extends PromiseWithResolvers<unknown> {
@@ -197,6 +296,8 @@ export interface Listener extends PromiseWithResolvers<unknown> {
   outgoing: Outgoing;
   request?: Request;
   isDetached?: boolean;
+  /** Whether the script's own code has made the request. Only set if that may repeat another. */
+  isFromOwnCode?: boolean;
   /** If its write may be stray, how often a step had given up before that began. */
   earlierOrphanings?: number;
   /** The backoff after a timeout, which begins while the attempt is still open. */

@@ -1,5 +1,6 @@
-// Decides whether a request of the script is new, repeats an equal one, or must not be sent.
+// Takes each request of the script, and sends it, joins it to an equal one, or asks an operator about it.
 
+import { answered } from "../answers.ts";
 import { copyOf, digestOf, isForToken, quoteRequest, textOf, withText } from "../contents.ts";
 import { cancellation } from "../errors.ts";
 import { labelOf } from "../operator.ts";
@@ -9,18 +10,21 @@ import { nextRequestId, quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
 import { forgetPooled, hasForeignNonce, replan, takeDraws } from "./draws.ts";
-import { describeFailure, describeRequest, identityOf } from "./identity.ts";
+import { isRepeatable, needsConsent } from "./hosts.ts";
+import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
 import { addRequest, newRequest, remove } from "./journal.ts";
-import { attach, cutOff, endTry, newListener } from "./listeners.ts";
-import { completedBeforeFailure, continueOwnRetry, dependsOnRaces, mayHavePredecessors, mustStayCancelled, predecessorsOf } from "./own-retries.ts";
-import type { Predecessors } from "./own-retries.ts";
+import { attach, cutOff, endTry, hasLostRace, newListener } from "./listeners.ts";
+import { CHANGED_ADVICE, QUEUE_ADVICE, match } from "./matching.ts";
+import type { Facts, Predecessor } from "./matching.ts";
+import { completedBeforeFailure, continueOwnRetry, dependsOnRaces, isEqual, mayHavePredecessors, mustStayCancelled, predecessorsOf, withoutNew } from "./own-retries.ts";
 import type { Draws, Listener, Request, Try } from "./records.ts";
+import { continueDoubt, followsFailure, lateWrite, noteNewWrite, repetitionRisk } from "./repeats.ts";
 import { awaitPosition, conflictOf, substituteOf, takeEqual } from "./replay.ts";
 import { askBeforeSending, pursue } from "./resends.ts";
-import { QUEUE_ADVICE, needsCheck, riskOf, watchWrite } from "./sharing.ts";
+import { needsCheck, riskOf, watchWrite } from "./sharing.ts";
 import { hasSucceeded, isInDoubt, keepFailure, reportDoubt, resolveReport } from "./states.ts";
+import { isCutOff, isMissed, missedIn, waitOf } from "./waits.ts";
 
-export const CHANGED_ADVICE = "compute changing values before the step, or give each write a step of its own";
 const OTHER_VALUES = "the function runs again with other times and random values";
 
 /** A write that a new one may repeat although it differs. */
@@ -45,7 +49,9 @@ function addAlone(caller: Task, listener: Listener): Request {
   // The key is that of the first request of a step.
   const slot = outgoing.isRead ? 0 : `${outgoing.kind}\0${0}`;
   const request = newRequest(step, `${id}\0${0}\0${slot}`, outgoing);
-  if (!outgoing.isRead) (caller.frame.unanswered ??= []).push(request);
+  if (outgoing.isRead) return request;
+  (caller.frame.unanswered ??= []).push(request);
+  noteNewWrite(request, outgoing);
   return request;
 }
 
@@ -59,24 +65,33 @@ async function askAboutConflict(listener: Listener, request: Request, { earlier,
   listener.current?.replay?.expected.delete(earlier);
 }
 
-/** Checks a write that equals no earlier one. It may end the try instead of returning a conflict. */
-function checkNewWrite(listener: Listener, { givenUp, cancelled }: Predecessors): Conflict | undefined {
+function describePredecessor(listener: Listener, request: Request): Predecessor<Request> {
+  const { current } = listener;
+  const mayHaveActed = request.isRead ? request.state.is !== "unsent" : isInDoubt(request) || hasSucceeded(request);
+  const wait = isCutOff(request) ? (waitOf(request).is as "cancelled" | "withdrawn") : isMissed(request, "aborted") ? "aborted" : "missed";
+  const effect = mayHaveActed ? "possible" : current && mayHaveExpired(current, request) ? "rejected" : "none";
+  return { request, wait, effect, isEqual: isEqual(listener, request), isOfSameStep: request.step === current?.step };
+}
+
+function factsOf(listener: Listener, predecessors: Request[]): Facts<Request> {
   const { current, outgoing } = listener;
-  if (current?.step.options.rerun || isForToken(outgoing)) return undefined;
-  const unsettled = givenUp.find(it => isInDoubt(it) || hasSucceeded(it) || (current && mayHaveExpired(current, it)));
-  if (unsettled && !current) return { earlier: unsettled, advice: "put the request and its retries into a step" };
-  if (unsettled && unsettled.step !== current!.step) return { earlier: unsettled, advice: QUEUE_ADVICE };
-  const aborted = unsettled?.isAborted ? unsettled : cancelled.find(it => !it.listener && !it.isWithdrawn && (isInDoubt(it) || hasSucceeded(it)));
-  if (aborted) return { earlier: aborted, advice: "give each write a step of its own" };
-  if (unsettled) {
-    // It may be the script's own retry. Once the first write has an answer, the function will show whether it wants both.
-    timeOut(unsettled);
-    endTry(current!, "failure", describeFailure(unsettled));
+  const isHarmless = outgoing.isRead || current?.step.options.rerun === true || isForToken(outgoing);
+  return { isInStep: current !== undefined, isHarmless, predecessors: predecessors.map(it => describePredecessor(listener, it)) };
+}
+
+/** Checks a write that equals no earlier one, once all other code waits. It may end the try instead of returning a conflict. */
+function checkNewWrite(listener: Listener, predecessors: Request[]): Conflict | undefined {
+  const { current, outgoing } = listener;
+  const facts = factsOf(listener, predecessors);
+  if (facts.isHarmless) return undefined;
+  const matched = match({ ...facts, completed: completedBeforeFailure(listener) });
+  if (matched.action === "ask") return matched;
+  if (matched.action === "settle") {
+    timeOut(matched.earlier);
+    endTry(current!, "failure", describeFailure(matched.earlier));
     return undefined;
   }
-  const completed = completedBeforeFailure(listener);
-  if (completed) return { earlier: completed, advice: "remove the retry loop, because the step resends its requests, or give each write a step of its own" };
-  for (const failed of current?.missed ?? []) failed.isPassedOver = true;
+  for (const failed of missedIn(current)) failed.isPassedOver = true;
   if (current?.replay) {
     const earlier = conflictOf(current, current.replay, outgoing);
     if (earlier) forgetPooled(current, current.replay, earlier);
@@ -106,8 +121,25 @@ async function repeatRecorded(listener: Listener, request: Request, draws: Draws
   await pursue(listener, request);
 }
 
+/** Another write, such as one to a second provider, would take a write in doubt for one that has not happened. */
+function doubtBefore(current: Try | undefined): string | undefined {
+  if (!current || current.step.options.otherwise) return undefined;
+  const isLate = (it: Request): boolean => isInDoubt(it) && !isRepeatable(it) && hasLostRace(it.listener!);
+  const doubts = [...missedIn(current).filter(it => needsConsent(it) && !isMissed(it, "aborted")), ...(current.timerFiredAt === undefined ? [] : withoutNew(current.waiting).filter(isLate))];
+  const doubt = doubts.find(it => !it.isReported);
+  if (!doubt) return undefined;
+  reportDoubt(doubt);
+  return `although it may have performed ${describeRequest(doubt)}`;
+}
+
+/** Does the same in the turn of that write's failure, where the run can still stop at the write in doubt. */
+function stayAtDoubt({ last, step }: Try, outgoing: Outgoing): void {
+  if (!last || !needsConsent(last) || step.options.otherwise || answered() !== last || isForToken(outgoing)) return;
+  if (identify(outgoing).contents !== identityOf(last).contents) scheduler("withdrawReply", describeFailure(last));
+}
+
 /** Sends a request that equals no earlier one. If it may repeat one nevertheless, an operator decides first. */
-async function sendNew(caller: Task, listener: Listener, predecessors: Predecessors, draws: Draws | undefined): Promise<void> {
+async function sendNew(caller: Task, listener: Listener, predecessors: Request[], draws: Draws | undefined): Promise<void> {
   const { current, outgoing } = listener;
   // Concurrent code may yet repeat the expected writes.
   const canWait = !outgoing.isRead && !outgoing.options.isOneWay;
@@ -119,14 +151,17 @@ async function sendNew(caller: Task, listener: Listener, predecessors: Predecess
     // The cancellation of the try ends this wait.
     return void (await listener.promise);
   }
-  const risk = canWait && !current?.step.options.rerun && !isForToken(outgoing) && riskOf(listener);
+  const isChecked = canWait && !current?.step.options.rerun && !isForToken(outgoing);
+  const queueRisk = isChecked && riskOf(listener);
+  const late = isChecked ? lateWrite(caller.frame, current?.step, outgoing) : undefined;
   const request = current ? addRequest(current, outgoing, draws) : addAlone(caller, listener);
+  const risk = queueRisk ? `${queueRisk} (${QUEUE_ADVICE})` : isChecked && !continueDoubt(request) && (doubtBefore(current) ?? repetitionRisk(request, late));
   attach(listener, request);
   if (conflict || risk) {
     // A cancellation must not let a later try send it without a decision.
     remove(current?.journal.requests, request);
     if (conflict) reportDoubt(conflict.earlier);
-    await (conflict ? askAboutConflict(listener, request, conflict) : askBeforeSending(listener, request, `${risk} (${QUEUE_ADVICE})`));
+    await (conflict ? askAboutConflict(listener, request, conflict) : askBeforeSending(listener, request, risk as string));
     current?.journal.requests.push(request);
   }
   if (canWait) watchWrite(listener);
@@ -134,16 +169,20 @@ async function sendNew(caller: Task, listener: Listener, predecessors: Predecess
 }
 
 /** Handles a request that follows a failure, a timeout or an earlier try. */
-async function match(caller: Task, listener: Listener, draws: Draws | undefined): Promise<void> {
+async function compare(caller: Task, listener: Listener, draws: Draws | undefined): Promise<void> {
   const { current, outgoing } = listener;
   if (current?.journal.withheld?.kind === outgoing.kind) current.journal.withheld = undefined;
   if (mustStayCancelled(caller.frame, listener)) throw cancellation("the request was cancelled");
   if (dependsOnRaces(caller.frame, listener)) await quiescence();
   if (listener.isDetached) return;
   const predecessors = predecessorsOf(caller.frame, listener);
-  if (predecessors.retried) return await continueOwnRetry(listener, predecessors.retried);
-  const recorded = current?.replay && takeEqual(current, current.replay, outgoing);
-  await (recorded ? repeatRecorded(listener, recorded, draws) : sendNew(caller, listener, predecessors, draws));
+  const facts = factsOf(listener, predecessors);
+  // A recorded request can be taken only once, so a retry of the script must not use one up.
+  if (current?.replay && !facts.predecessors.some(it => it.isEqual)) facts.recorded = takeEqual(current, current.replay, outgoing);
+  const matched = match(facts);
+  if (matched.action === "continue") await continueOwnRetry(listener, matched.earlier);
+  else if (matched.action === "repeat") await repeatRecorded(listener, matched.earlier, draws);
+  else await sendNew(caller, listener, predecessors, draws);
 }
 
 /** Returns whether a package has generated this idempotency key for an earlier request. */
@@ -156,11 +195,15 @@ export function isLibraryKey({ step, frame }: Task, key: string): boolean {
 export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   const current = caller.step && (caller.attempt as Try);
   freezeMessage(outgoing);
+  const isUntroubled = current?.givenUp === null && current.timerFiredAt === undefined && !caller.frame.cancelledKeys;
+  if (!isUntroubled && current && !outgoing.isRead) stayAtDoubt(current, outgoing);
   const listener = newListener(current, outgoing);
-  const draws = current && takeDraws(current);
-  if (current?.replay || mayHavePredecessors(caller.frame, listener) || needsCheck(listener)) {
+  const draws = current?.drawn && takeDraws(current);
+  const mayRetry = (!isUntroubled || listener.outlived) && mayHavePredecessors(caller.frame, listener);
+  if (current?.replay || mayRetry || (!outgoing.isRead && followsFailure(caller.frame)) || needsCheck(listener)) {
     if (current) current.unhandled = undefined;
-    match(caller, listener, draws).catch(error => cutOff(listener, error));
+    listener.isFromOwnCode = scheduler("isInOwnCode");
+    compare(caller, listener, draws).catch(error => cutOff(listener, error));
   } else {
     const added = current ? addRequest(current, outgoing, draws) : addAlone(caller, listener);
     attach(listener, added);

@@ -1,29 +1,36 @@
 // Resends a request, with the same bytes and the same key, while the script keeps waiting for its answer.
 
+import type { Attempt } from "../answers.ts";
 import { locate, restoreClass } from "../errors.ts";
-import { commitDecision, requireDecision, resumes, suspend, takeRevival } from "../operator.ts";
-import type { Decision } from "../operator.ts";
-import { KEY_LIFETIME, option } from "../options.ts";
+import { DECISION_ADVICE, commitDecision, requireDecision, resumes, suspend, takeRevival } from "../operator.ts";
+import type { Decision, Declaration } from "../operator.ts";
+import { option } from "../options.ts";
 import type { Message } from "../records.ts";
-import { DECLINED } from "../statuses.ts";
+import { DECLINED, asksForRetry, isDefinite } from "../statuses.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
 import { sendAttempt } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { hold, release } from "./clock.ts";
 import { isRejected, mayHaveExpired, noteRejection, renewCredentials } from "./credentials.ts";
+import { mayHaveActed } from "./effects.ts";
+import { addDeclarations, declarationOfHost, keyLifetimeOf, needsConsent, undeclaredHostOf } from "./hosts.ts";
 import { describeFailure, describeRequest, quote } from "./identity.ts";
+import { remove } from "./journal.ts";
 import { cutOff, deliver, endTry, tryOf } from "./listeners.ts";
+import { QUEUE_ADVICE } from "./matching.ts";
 import { replayParts } from "./parts.ts";
-import type { Listener, Request, Try } from "./records.ts";
-import { ORPHAN_RISK, QUEUE_ADVICE, mayBeOrphaned } from "./sharing.ts";
-import { applyDecision, hasSucceeded, outcomeOf, recall, reopen } from "./states.ts";
-import type { Open } from "./states.ts";
+import type { Listener, Open, Request, Try } from "./records.ts";
+import { ORPHAN_RISK, mayBeOrphaned } from "./sharing.ts";
+import { applyDecision, hasSucceeded, isLost, outcomeOf, recall, reopen } from "./states.ts";
+
+/** After this many failures, or 15 seconds, status 409 no longer just means that the first attempt is still running. */
+const CONFLICTS_MAX = 4;
 
 /** What follows a failed attempt. */
 type Reaction = "deliver" | "resend" | "back off" | "suspend" | "rerun";
 
 function expiryOf(request: Request, since: number): number {
-  return since + (option(request.step, "keyLifetime") ?? KEY_LIFETIME);
+  return since + keyLifetimeOf(request);
 }
 
 /** Returns why a write that may have taken effect cannot simply be sent again. */
@@ -33,6 +40,11 @@ function obstacleTo(request: Request): string | undefined {
   if (request.type === "worker") return "a call to a worker is never sent twice";
   if (option(step, "idempotent") === false) return "the step has `idempotent: false`";
   if (step.options.rerun || request.isForToken) return undefined;
+  if (needsConsent(request)) {
+    const host = undeclaredHostOf(request);
+    if (host === undefined) return "the manifest does not allow a repetition";
+    return `${host} may ignore idempotency keys (if a repetition is safe, add \`${declarationOfHost(host, true)}\` to the manifest and deploy)`;
+  }
   // New credentials may get a definite answer.
   if (state.obstacle && !request.isRenewed) return state.obstacle;
   return Date.now() >= expiryOf(request, state.since) ? "its idempotency key may have expired" : undefined;
@@ -44,6 +56,12 @@ export function isDeclined(request: Request): boolean {
   return outcome?.failure === "bug" && DECLINED.test(String((outcome.value as Message | undefined)?.code));
 }
 
+/** Returns whether a resend keeps getting 409, which may prove that the first attempt has succeeded. */
+export function isLastingConflict(request: Request): boolean {
+  const outcome = outcomeOf(request);
+  return request.state.is === "unknown" && outcome?.status === 409 && request.failures > CONFLICTS_MAX && !asksForRetry(outcome.value as Message);
+}
+
 export function countText(attempts: number): string {
   return attempts === 1 ? "once" : `${attempts} times`;
 }
@@ -52,34 +70,49 @@ function reactionTo(listener: Listener, request: Request, attempt: Open, isResum
   const current = tryOf(listener);
   const { state, step } = request;
   const { failure, status } = outcomeOf(request)!;
+  // The operator may have corrected a secret or a setting.
+  if (failure === "bug" && isResumed) return "resend";
   if (current && isRejected(request)) noteRejection(current.journal, request);
   // A client may renew its token after 401 or 403, but would take 400 for a refusal.
-  if (current && mayHaveExpired(current, request)) return status === 400 ? "rerun" : "deliver";
+  if (current && mayHaveExpired(current, request)) return status !== 400 ? "deliver" : current.changedAt ? "suspend" : "rerun";
   if (failure === "refusal") return "deliver";
-  if (failure === "bug") {
-    // The operator may have corrected a secret or a setting.
-    if (!current && isResumed) return "resend";
-    return state.is === "unknown" || (!current && isDeclined(request)) ? "suspend" : "deliver";
-  }
+  if (failure === "bug") return state.is === "unknown" || (!current && isDeclined(request)) ? "suspend" : "deliver";
   if (current) current.journal.isRenewed &&= isRejected(request);
-  if (attempt.isRecalled) return "resend";
+  if (attempt.isRecalled || isLost(outcomeOf(request))) return "resend";
   // The script has read a part of this response, and two responses cannot be joined.
   if (attempt.parts || (current && step.options.rerun)) return "deliver";
   if (state.is === "unknown" && state.obstacle && obstacleTo(request)) return "resend";
   request.failures++;
+  // The function sees it only so that its SDK can retry, or so that it can recognise its own write.
+  if (current && ((needsConsent(request) && option(step, "idempotent") !== false) || isLastingConflict(request))) return "deliver";
   // Nothing may wait for a read that has outlived its step, such as the loser of `Promise.any`.
-  const mayFail = current || (request.isRead && listener.current);
+  const mayFail = current ? step.options.retry?.isLimited || step.options.otherwise : request.isRead && listener.current;
   if (request.failures + (current?.journal.failures ?? 0) >= attemptsOf(step)) return mayFail ? "deliver" : "suspend";
   // Nothing is gained by waiting before an operator is asked.
   return obstacleTo(request) ? "resend" : "back off";
 }
 
-async function awaitDecision(listener: Listener, request: Request, decided: Promise<Decision | undefined>, since: number): Promise<void> {
+async function awaitDecision(listener: Listener, request: Request, decided: Promise<Decision | Declaration | undefined>, since: number): Promise<void> {
   const decision = await decided;
   hold(listener, since, Date.now());
   request.failures = 0;
-  if (decision) applyDecision(request, decision);
-  if (decision && decision.action !== "resend") await commitDecision();
+  noteDecision(listener, request, decision);
+  if (decision?.action === "answer" || decision?.action === "fail") await commitDecision();
+}
+
+function noteDecision({ current }: Listener, request: Request, decision: Decision | Declaration | undefined): void {
+  if (current) current.journal.failures = 0;
+  // Only the function can make new credentials, and the operator has allowed it to repeat its changes for that.
+  if (current && decision?.action === "resend" && isRejected(request)) current.changedAt = undefined;
+  if (decision?.action === "declare") addDeclarations(decision.hosts);
+  else if (decision) applyDecision(request, decision);
+}
+
+/** Unlike `requireDecision`, this returns after any resume, because a deploy may have removed the obstacle. */
+function askAboutDoubt(request: Request, obstacle: string): Promise<Decision | undefined> {
+  const problem = `may or may not have performed ${describeRequest(request)}, and ${obstacle}; ${DECISION_ADVICE}`;
+  const undeclaredHost = needsConsent(request) ? undeclaredHostOf(request) : undefined;
+  return suspend(request.step, "E0362", problem, undeclaredHost === undefined ? undefined : { undeclaredHost });
 }
 
 export function askBeforeSending(listener: Listener, request: Request, reason: string): Promise<void> {
@@ -138,6 +171,32 @@ function noteProgress({ journal }: Try, request: Request, { before }: Open): voi
   if (!request.isRead && !request.step.options.rerun && before.outcome?.failure) journal.failures = 0;
 }
 
+/** Continues a run that had stopped at an answer. The function gets it again only if it is the success of a write. */
+function afterResume(listener: Listener, request: Request, attempt: Open, decision: Decision | undefined): Promise<void> | void {
+  const current = tryOf(listener);
+  const isRefused = outcomeOf(request)!.failure === "refusal";
+  if (decision) return awaitDecision(listener, request, Promise.resolve(decision), attempt.startedAt);
+  if (!request.isRead && hasSucceeded(request)) return deliver(listener, request);
+  hold(listener, attempt.startedAt, Date.now());
+  // The deployed code may make another request, and running the function again costs nothing yet.
+  if (isRefused && current && !current.changedAt && !mayHaveActed(request.step)) return revive(listener, request);
+  request.isResumed = isRefused;
+  reopen(request);
+}
+
+/** Keeps a failure from the function, which has shown in a discarded turn that it cannot use it. */
+function afterWithdrawal(listener: Listener, request: Request, attempt: Open, problem: string): Promise<void> | void {
+  if (problem === "") return awaitBackoff(listener, request, attempt.startedAt);
+  // `pursue` asks about it.
+  if (obstacleTo(request)) return undefined;
+  const decided = suspend(request.step, "E0361", `has failed ${countText(Math.max(request.failures, 1))}: ${problem}`);
+  return awaitDecision(listener, request, decided, attempt.startedAt);
+}
+
+runtime.replyWithdrawn = function replyWithdrawn({ request }: Attempt, problem: string): void {
+  request!.withdrawal = problem;
+};
+
 /** Handles the end of an attempt. Returns a promise if the next one must wait. */
 function afterAttempt(listener: Listener, request: Request, attempt: Open, isResumed: boolean): Promise<void> | void {
   const outcome = outcomeOf(request);
@@ -145,15 +204,27 @@ function afterAttempt(listener: Listener, request: Request, attempt: Open, isRes
   const { current } = listener;
   if (current?.replay && !attempt.isRecalled) current.replay.hasNewAnswer = true;
   if (current && request.sends > 1) noteProgress(current, request, attempt);
+  const { resume, withdrawal } = request;
+  if (resume || withdrawal !== undefined) {
+    request.resume = request.withdrawal = undefined;
+    if (resume && outcome) return afterResume(listener, request, attempt, resume.decision);
+  }
   // The listener has got none of the parts of a recalled attempt.
   if (!outcome?.failure) return outcome && !attempt.isRecalled ? deliver(listener, request) : undefined;
   request.isRenewed &&= false;
-  if (isRevived && outcome.failure === "refusal") return revive(listener, request);
+  // If the same bytes are refused again, the fix may be in the code.
+  const isRefusedAgain = request.isResumed && current && !current.changedAt && !isDefinite(outcome.value as Message, request.step);
+  request.isResumed &&= false;
+  if ((isRevived || isRefusedAgain) && outcome.failure === "refusal") return revive(listener, request);
   switch (reactionTo(listener, request, attempt, isResumed)) {
     case "deliver":
+      if (withdrawal !== undefined) return afterWithdrawal(listener, request, attempt, withdrawal);
       locate(outcome.value);
       restoreClass(outcome.value);
-      return deliver(listener, request);
+      deliver(listener, request);
+      // The function may return the result of the first attempt.
+      if (isLastingConflict(request)) remove(current?.unhandled, request);
+      return;
     case "back off":
       return awaitBackoff(listener, request, attempt.startedAt);
     case "suspend": {
@@ -176,10 +247,9 @@ export async function pursue(listener: Listener, request: Request): Promise<void
         replayAnswer(listener, request);
         continue;
       }
-      const obstacle = obstacleTo(request);
+      const obstacle = request.state.is === "unknown" ? obstacleTo(request) : undefined;
       if (obstacle) {
-        const problem = `may or may not have performed ${describeRequest(request)}, and ${obstacle}`;
-        await awaitDecision(listener, request, requireDecision(request.step, "E0362", problem), Date.now());
+        await awaitDecision(listener, request, askAboutDoubt(request, obstacle), Date.now());
         continue;
       }
       if (request.sends > 0 && request.state.is !== "open" && mayBeOrphaned(listener)) {

@@ -7,8 +7,8 @@
 import type { Step } from "../records.ts";
 import { quiescence, scheduler } from "../tasks.ts";
 import type { Journal, Listener, Request, Try } from "./records.ts";
+import { isWithdrawn } from "./waits.ts";
 
-export const QUEUE_ADVICE = "if steps share a queue, write `queue.add(() => step(…))`";
 export const ORPHAN_RISK = "perhaps for a step that has given up";
 const STRAY_KINDS_MAX = 256;
 
@@ -28,7 +28,8 @@ let orphanings = 0;
 /** The writes of this turn, whose paths are complete only when all code waits. */
 let unchecked: Listener[] | undefined;
 
-export function noteStart(journal: Journal): void {
+export function noteStart(step: Step, journal: Journal): void {
+  (step.caller.frame.running ??= new Map()).set(step, undefined);
   runningSteps++;
   journal.earlierOrphanings = orphanings;
   if (journal.tries > 0) retrying.add(journal);
@@ -38,7 +39,8 @@ export function noteRetry({ step, journal }: Try): void {
   if (!step.options.rerun) retrying.add(journal);
 }
 
-export function noteEnd(journal: Journal): void {
+export function noteEnd(step: Step, journal: Journal): void {
+  step.caller.frame.running?.delete(step);
   runningSteps--;
   retrying.delete(journal);
 }
@@ -98,7 +100,7 @@ export function mayBeOrphaned({ earlierOrphanings = Infinity }: Listener): boole
 
 /** Returns whether a write must wait until all other code does, and then pass `riskOf`. */
 export function needsCheck(listener: Listener): boolean {
-  return retrying.size > 0 || mayBeOrphan(listener);
+  return retrying.size > 0 || (orphanings > 0 && mayBeOrphan(listener));
 }
 
 function isWithin(step: Step | undefined, journal: Journal): boolean {
@@ -112,7 +114,7 @@ export function riskOf(listener: Listener): string | undefined {
   if (!needsCheck(listener) || !isStray(listener)) return undefined;
   if (mayBeOrphan(listener)) return ORPHAN_RISK;
   const mayHaveSent = (other: Journal): boolean =>
-    mayLackWrite(other, outgoing.kind) || other.requests.some(it => it.kind === outgoing.kind && !it.isWithdrawn);
+    mayLackWrite(other, outgoing.kind) || other.requests.some(it => it.kind === outgoing.kind && !isWithdrawn(it));
   const isRepeated = [...retrying].some(other => !isWithin(current?.step, other) && mayHaveSent(other));
   return isRepeated ? "perhaps for another step that has sent it before" : undefined;
 }

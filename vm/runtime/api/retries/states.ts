@@ -12,59 +12,13 @@ import type { Decision } from "../operator.ts";
 import { option } from "../options.ts";
 import type { ErrorKind, Message, Outcome } from "../records.ts";
 import {
-  ALREADY_CHANGED, GONE, NOT_SENT, isAboutKey, isKeySpent, isRedirected, isServiceRefusal, isStoredReplay, isThrottled, meaningOf, retryAfterOf,
+  ALREADY_CHANGED, GONE, NOT_SENT, asksForRetry, isAboutKey, isDeclinedPayment, isKeySpent, isRedirected, isServiceRefusal, isStoredReplay,
+  isThrottled, meaningOf, retryAfterOf,
 } from "../statuses.ts";
 import type { Meaning } from "../statuses.ts";
 import { scheduler } from "../tasks.ts";
-import type { Parts } from "./parts.ts";
-import type { Request } from "./records.ts";
-
-export type State = Unsent | Open | Unknown | Answered;
-
-/** No attempt has had an effect. */
-interface Unsent {
-  is: "unsent";
-  /** How the last attempt has ended, if there was one. */
-  outcome?: Outcome;
-  /** Whether only an operator says so. The receiver may then still be working on an attempt. */
-  isDecided?: boolean;
-}
-
-/** An attempt is queued or in flight. */
-export interface Open {
-  is: "open";
-  call: Promise<unknown>;
-  /** Resolves after the transition that the end of the call causes. */
-  end: Promise<void>;
-  startedAt: number;
-  /** The number of resumes at its start. */
-  resumes: number;
-  before: Unsent | Unknown;
-  /** The timeouts that it has outlasted. */
-  timeouts?: number;
-  isRecalled?: boolean;
-  parts?: Parts;
-}
-
-/** An attempt may have had an effect. */
-interface Unknown {
-  is: "unknown";
-  /** When that attempt was sent, which is when the receiver's memory of the key began. */
-  since: number;
-  outcome?: Outcome;
-  /** Why a resend cannot settle it. */
-  obstacle?: string;
-}
-
-/** It has succeeded, or was refused. */
-interface Answered {
-  is: "answered";
-  since: number;
-  outcome: Outcome;
-  parts?: Parts;
-  /** Whether it is a resent `DELETE` that has found nothing to delete. */
-  isGone?: boolean;
-}
+import { isRepeatable } from "./hosts.ts";
+import type { Open, Request, State, Unknown, Unsent } from "./records.ts";
 
 const KINDS: Record<Meaning, ErrorKind | undefined> = {
   success: undefined,
@@ -74,6 +28,9 @@ const KINDS: Record<Meaning, ErrorKind | undefined> = {
   transient: "transient",
   inconclusive: "transient",
 };
+
+/** The transient statuses with which a server says that it has not begun the work. */
+const TURNED_AWAY = [408, 425, 503];
 
 export const NEW: State = Object.freeze({ is: "unsent" });
 
@@ -89,9 +46,15 @@ export function isInDoubt({ isRead, state }: Request): boolean {
   return !isRead && (state.is === "unknown" || state.is === "open");
 }
 
+/** Returns whether a node has lost track of an attempt that it was not allowed to repeat. */
+export function isLost(outcome: Pick<Outcome, "value"> | undefined): boolean {
+  return (outcome?.value as Message | undefined)?.code === "E-outcome-unknown";
+}
+
 function judgeError(error: Message): Meaning {
   if (NOT_SENT.test(String(error.code))) return "unauthorized";
-  if (error.sent === false) return "throttled";
+  if (error.sent === false) return error.passing === false && error.code === "E-too-large" ? "unauthorized" : "throttled";
+  if (isLost({ value: error })) return "transient";
   return error.passing === false ? "inconclusive" : "transient";
 }
 
@@ -103,6 +66,10 @@ function judgeResponse(request: Request, { before }: Open, answer: Message): Mea
   // The status is that of the page to which a completed write may have led.
   if (GONE.includes(status) && isRedirected(request.outgoing!.message as Message, answer)) return "inconclusive";
   const isResent = before.is === "unknown" || answer.repeated === true || (status === 409 && before.isDecided === true);
+  // A receiver that honours keys would have repeated a success instead of declining.
+  const isTurnedAway = before.is === "unknown" && before.isTurnedAway;
+  const isDeclined = isDeclinedPayment(answer) ? isTurnedAway || isRepeatable(request) : status === 402 && isTurnedAway;
+  if (isDeclined && !isAboutKey(answer) && meaningOf(status, false) === "refused") return "refused";
   // A stored response is that of the first attempt.
   return meaningOf(status, (isResent && !isStoredReplay(answer)) || isAboutKey(answer));
 }
@@ -114,7 +81,6 @@ function judge(request: Request, open: Open, value: unknown, isThrown: boolean):
     if (typeof answer.status === "number") return judgeResponse(request, open, answer);
     return isThrown || answer.type === "error" ? judgeError(answer) : "success";
   }
-  if (!isThrown) return "success";
   if (request.type === "worker") return "refused";
   // The error of a service does not tell whether a new leader has sent the request a second time.
   if (answer.status === 429) return option(request.step, "idempotent") === false ? "throttled" : "transient";
@@ -144,19 +110,25 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
     if (isGone) return { is: "answered", since, outcome: { value, isThrown, status }, isGone };
     return { is: "unknown", since, outcome, obstacle: describeObstacle(outcome) };
   }
+  const isRedirect = isRedirected(request.outgoing!.message as Message, answer);
+  // The consent to an attempt lasts until one may have been performed.
+  request.hasConsent = !isRedirect && (meaning !== "transient" || TURNED_AWAY.includes(status!) || asksForRetry(answer));
   // An attempt without an effect clears no earlier doubt.
   const hadEarlierAttempt = before.is === "unknown" || answer.repeated === true;
-  const mayHaveActed = meaning === "transient" || hadEarlierAttempt || isRedirected(request.outgoing!.message as Message, answer);
-  return mayHaveActed ? { is: "unknown", since, outcome } : { is: "unsent", outcome };
+  if (meaning !== "transient" && !hadEarlierAttempt && !isRedirect) return { is: "unsent", outcome };
+  const isTurnedAway = request.hasConsent && (before.is === "unknown" ? before.isTurnedAway : answer.repeated !== true);
+  return { is: "unknown", since, outcome, isTurnedAway };
 }
 
 export function beginAttempt(request: Request, call: Promise<unknown>, end: Promise<void>): void {
   request.state = { is: "open", call, end, startedAt: Date.now(), resumes, before: request.state as Unsent | Unknown };
   request.sends++;
+  request.hasConsent &&= false;
 }
 
 export function endAttempt(request: Request, open: Open, value: unknown, isThrown: boolean): void {
-  const meaning = judge(request, open, value, isThrown);
+  const isSuccess = !isThrown && (request.type !== "http" || ((value as Message | undefined)?.status as number) < 400);
+  const meaning = isSuccess ? "success" : judge(request, open, value, isThrown);
   if (meaning === "success") {
     const since = open.before.is === "unknown" ? open.before.since : open.startedAt;
     request.state = { is: "answered", since, outcome: { value, isThrown }, parts: open.parts };
@@ -211,7 +183,7 @@ export function applyDecision(request: Request, decision: Decision): void {
   if (request.state.is === "open") runtime.abortCall(request.state.call, new Error("an operator has decided about the request"));
   resolveReport(request);
   if (decision.action === "resend") {
-    if (!decision.keepKey && isKeySpent(outcomeOf(request))) request.key += "\0";
+    if (request.state.is === "answered" || (!decision.keepKey && isKeySpent(outcomeOf(request)))) request.key += "\0";
     request.state = { is: "unsent", isDecided: true };
   } else {
     const outcome = outcomeOfDecision(request.type, decision, request.outgoing?.message ?? { raw: true });

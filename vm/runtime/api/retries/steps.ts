@@ -1,19 +1,22 @@
 // Executes a step, and records how it has ended.
 
-import { unfinished } from "../ends.ts";
-import { isCalledBug, isCancellation, kindOf, locate, suspendTurn } from "../errors.ts";
-import { endUse } from "../names.ts";
-import { labelOf } from "../operator.ts";
+import { isGuess, keyOfGuess, needsFix, stopAtAnswer } from "../answers.ts";
+import { unfinished, watchFailure } from "../ends.ts";
+import { FinalError, dismiss, isCalledBug, isCancellation, kindOf, locate, messageOf, suspendTurn } from "../errors.ts";
+import { commitDecision, labelOf, suspend } from "../operator.ts";
 import type { Step } from "../records.ts";
 import { save } from "../results.ts";
 import { available } from "../rules.ts";
 import { convertLog, hasLoggedEffect, reportLoggedWrites } from "../stored.ts";
 import { scheduler } from "../tasks.ts";
 import { issuerOf } from "./credentials.ts";
-import { mayHaveActed, newJournal } from "./journal.ts";
+import { endsOtherSagas, mayHaveActed, sagaToUndo } from "./effects.ts";
+import { describeFailure } from "./identity.ts";
+import { newJournal } from "./journal.ts";
 import type { Journal, Request } from "./records.ts";
+import { forgetWrites, hasLostRace, noteFailedStep, noteWrite } from "./repeats.ts";
 import { noteEnd, noteStart } from "./sharing.ts";
-import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
+import { applyDecision, hasSucceeded, outcomeOf, recall, reopen, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
 import { runTries } from "./tries.ts";
 
@@ -53,6 +56,7 @@ function checkWrite(step: Step, journal: Journal, request: Request): void {
 function complete(step: Step, journal: Journal, value: unknown): void {
   let hasWrites = false;
   let hasEffect = false;
+  const isLate = hasLostRace(step);
   for (const request of journal.requests) {
     if (request.listener && !request.outgoing!.options.isOneWay) unfinished?.add(request.listener);
     if (request.isRead) continue;
@@ -60,15 +64,17 @@ function complete(step: Step, journal: Journal, value: unknown): void {
     const isDone = hasSucceeded(request);
     hasEffect ||= isDone || request.listener !== undefined;
     if (!isDone || journal.tries > 1) checkWrite(step, journal, request);
+    if (!isLate && request.hash !== undefined) noteWrite(request, isDone, false);
   }
   journal.missedReads?.forEach(read => scheduler("report", "ambiguous", labelOf(step), `${read} had no answer, and a later try has left it out`));
   if (journal.loggedWrites) reportLoggedWrites(step, journal);
   if (journal.steps) abandonInner(journal);
-  endUse(step, hasWrites || journal.steps !== undefined);
+  journal.changedAt &&= undefined;
   step.hasNoEffect = hasWrites && !hasEffect && !mayHaveActed(step);
   step.state = "completed";
   step.value = value;
   if (step.hasNoEffect) step.generation++;
+  if (isLate) noteFailedStep(step, journal.requests);
 }
 
 function hasReachedWrite({ journal, state }: Step): boolean {
@@ -100,6 +106,36 @@ function interrupt(step: Step, error: unknown): void {
   if (!mayContinue) abandon(step);
 }
 
+/**
+ * A `finally` block that waits would otherwise carry the error into a turn that a resume cannot repeat. Returns the refused request if
+ * the step's own function has already done that.
+ */
+function stopIfUncaught({ caller, journal }: Step, error: unknown): Request | undefined {
+  scheduler("suspendIfUncaught", error);
+  const saga = sagaToUndo(caller.saga);
+  const isAtRisk = saga ? saga.work !== undefined : scheduler("callerHasUndos");
+  if (!(isAtRisk || caller.names.work) || !(isGuess(error, caller) || needsFix(error, caller))) return undefined;
+  if (!(isAtRisk && scheduler("isUncaught", saga?.work ?? caller.frame.work)) && !endsOtherSagas(caller)) return undefined;
+  if (stopAtAnswer(error, caller)) return undefined;
+  const key = keyOfGuess(error, caller);
+  return journal!.requests.find(it => it.key === key && outcomeOf(it)?.failure === "refusal");
+}
+
+/** Asks about such a refusal instead of undoing a saga. Returns the error that ends the step, unless its function must run again. */
+async function askAboutRefusal(step: Step, request: Request, error: unknown): Promise<unknown> {
+  const problem = `has thrown after ${describeFailure(request)}: ${messageOf(error)}; a resume runs its function again, and \`--fail REASON\` makes it final`;
+  try {
+    const decision = await suspend(step, "E0361", problem);
+    await commitDecision();
+    if (decision?.action === "fail") return new FinalError(decision.message);
+    if (decision?.action === "answer") applyDecision(request, decision);
+    else reopen(request);
+    return undefined;
+  } catch (cancellation) {
+    return cancellation;
+  }
+}
+
 /** Runs a new step, or continues an interrupted one. */
 export async function execute(step: Step): Promise<unknown> {
   convertLog(step);
@@ -107,28 +143,34 @@ export async function execute(step: Step): Promise<unknown> {
   const journal = (step.journal ??= step.storedJournal ? restore(step, step.storedJournal) : newJournal(step));
   journal.failures = 0;
   step.state = "running";
-  noteStart(journal);
+  noteStart(step, journal);
+  if (journal.tries > 0) forgetWrites(step);
   unfinished?.add(step);
   try {
     const value = await runtime.runIn(scope, () => runTries(step, journal));
     complete(step, journal, value);
     scheduler("endTask", scope);
     return value;
-  } catch (error) {
-    locate(error);
-    // A `finally` block that waits would otherwise carry the bug into a turn that a resume cannot repeat.
-    if (!step.caller.step) scheduler("suspendIfUncaught", error);
+  } catch (thrown) {
+    locate(thrown);
+    const refused = step.caller.step ? undefined : stopIfUncaught(step, thrown);
+    const error = refused ? await askAboutRefusal(step, refused, thrown) : thrown;
+    if (refused && error === undefined) {
+      scheduler("endTask", scope, thrown);
+      return await execute(step);
+    }
     if (step.isUndo && isCalledBug(error)) suspendTurn(error);
-    endUse(step, mayHaveActed(step) || journal.steps !== undefined);
+    if (!unfinished && !step.caller.step && !step.isUndo && !isCancellation(error)) runtime.runIn(undefined as never, () => watchFailure(step, error)).catch(dismiss);
+    noteFailedStep(step, journal.requests);
     if (kindOf(error, step.caller.frame) === "refusal") refuse(step, journal, error);
     else interrupt(step, error);
     scheduler("endTask", scope, error);
     throw error;
   } finally {
-    noteEnd(journal);
+    noteEnd(step, journal);
     unfinished?.delete(step);
     if (step.hasBackedOff) scheduler("endRetries");
-    save(step);
+    if (step.options.key !== undefined || step.caller.frame.progress) save(step);
     step.hasLongLog &&= false;
     const state = step.state as Step["state"];
     if (state === "completed") step.journal = undefined;

@@ -15,6 +15,13 @@ export interface StoredJournal extends Journal {
   doubtSince?: number;
 }
 
+declare module "../records.ts" {
+  interface Step {
+    /** The journal that an earlier execution has left, until this one begins. */
+    storedJournal?: StoredJournal;
+  }
+}
+
 function requestData(request: Request): Request {
   const { step, outgoing: _outgoing, listener: _listener, ...fields } = request;
   const data = { ...fields, text: excerptOf(request), identity: identityOf(request), state: storedState(request) } as Request;

@@ -3,16 +3,16 @@
 // The function has already unwound when that becomes known, so the VM discards the turn. It repeats the turn after `timedOut`,
 // which postpones the timer. The function then still waits for the request, as it does after a status of 503.
 
-import { option } from "../options.ts";
 import { isInThisTurn, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf } from "./backoff.ts";
 import { restart } from "./clock.ts";
 import { transientRequest } from "./failures.ts";
-import type { Request, Try } from "./records.ts";
+import { isRepeatable } from "./hosts.ts";
+import type { Open, Request, Try } from "./records.ts";
 import { awaitBackoff } from "./resends.ts";
 import { recall } from "./states.ts";
-import type { Open } from "./states.ts";
+import { missedIn } from "./waits.ts";
 
 /** All that remains of the discarded turn. */
 interface Timeout {
@@ -30,15 +30,15 @@ function canResend({ step, journal }: Try, { state, failures }: Request): boolea
 }
 
 /** Another try also repeats a read that the function has given up on, such as that of the first of two mirrors. */
-function hasAlternative({ journal, missed }: Try, request: Request): boolean {
-  return request.isRead && missed?.some(it => it.isRead && it.state.is !== "open" && it.position > journal.lastWrite) === true;
+function hasAlternative(current: Try, request: Request): boolean {
+  return request.isRead && missedIn(current).some(it => it.isRead && it.state.is !== "open" && it.position > current.journal.lastWrite);
 }
 
 /** Returns only if a transient failure of the function needs another try. */
 export function withdrawTimeout(current: Try): void {
   const request = transientRequest(current);
   if (current.step.options.rerun || !isInThisTurn(current.timerFiredAt) || !request || !canResend(current, request)) return;
-  if (hasAlternative(current, request)) return;
+  if (hasAlternative(current, request) || (current.step.options.otherwise && !isRepeatable(request))) return;
   const timeout: Timeout = { position: request.position, delay: current.timerDelay!, isAborted: (request.state as Open).isRecalled === true };
   scheduler("withdrawTimeout", current, JSON.stringify(timeout));
 }
@@ -63,6 +63,6 @@ runtime.timedOut = function timedOut(current: Try, details: string): void {
   // The timer may be only the last of a chain that polls a deadline.
   restart(current, Math.max(delay, Date.now() - Math.max(startedAt, current.heldUntil)));
   // Another request may have a longer timeout, so it is withdrawn only if a resend is harmless.
-  const mayResendAll = late.isRead || option(current.step, "idempotent") !== false;
+  const mayResendAll = isRepeatable(late);
   for (const request of mayResendAll ? current.waiting.filter(isEquallyLate) : [late]) beginPause(current, request, isAborted);
 };

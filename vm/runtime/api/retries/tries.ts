@@ -1,29 +1,40 @@
 // Runs the function of a step. It runs again only if resending a request cannot help.
 
+import { answered, noteEscape } from "../answers.ts";
 import { FinalError, cancellation, coded, dismiss, isCancellation, mark, messageOf } from "../errors.ts";
 import { commitDecision, labelOf, requireDecision, resumes, suspend } from "../operator.ts";
+import { ownKindOf } from "../options.ts";
 import type { Step, Task } from "../records.ts";
 import { execute } from "../rules.ts";
 import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { undoing } from "./cancellations.ts";
+import { hasUnansweredWrite } from "./effects.ts";
 import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
 import type { Verdict } from "./failures.ts";
+import { isRepeatable, needsConsent } from "./hosts.ts";
 import { describeFailure, describeRequest } from "./identity.ts";
 import { beginTry } from "./journal.ts";
 import { attach, cutOff, elsewhere, newListener } from "./listeners.ts";
+import { CHANGED_ADVICE, QUEUE_ADVICE } from "./matching.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
-import { CHANGED_ADVICE } from "./requests.ts";
-import { countText, isDeclined, pursue } from "./resends.ts";
-import { QUEUE_ADVICE, addStray, noteInterruption, noteRetry } from "./sharing.ts";
+import { countText, isDeclined, isLastingConflict, pursue } from "./resends.ts";
+import { addStray, noteInterruption, noteRetry } from "./sharing.ts";
 import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { withdrawTimeout } from "./timeouts.ts";
+import { missedIn } from "./waits.ts";
 
 /** The most tries that follow each other without counting as failures. */
 const RESTARTS_MAX = 16;
 /** A running step keeps the options with which it began. */
 const GIVE_UP_ADVICE = "; to let the script handle the failure, resume this run with `--fail REASON`, and add `otherwise` for later ones";
+const DOUBT_ADVICE = "; it may have been performed, so use `--fail REASON` only if the receiver confirms that it was not";
+
+function adviceFor(step: Step, request: Request | undefined): string {
+  if (hasUnansweredWrite(step)) return DOUBT_ADVICE;
+  return step.isUndo || (request && isDeclined(request)) ? "" : GIVE_UP_ADVICE;
+}
 
 function callFunction(current: Try): Promise<Ending> {
   const { step, journal } = current;
@@ -103,8 +114,10 @@ async function settleLeftOut({ step, replay }: Try): Promise<void> {
 }
 
 /** Notes that the end of another step has cancelled work for which a try has waited. */
-function noteCancelledTask({ journal, number, missed }: Try): void {
-  const finished = journal.requests.filter(it => it.usedIn === number && it.state.is === "answered" && !missed?.includes(it));
+function noteCancelledTask(current: Try): void {
+  const { journal, number } = current;
+  const missed = missedIn(current);
+  const finished = journal.requests.filter(it => it.usedIn === number && it.state.is === "answered" && !missed.includes(it));
   journal.cancelledTask = { tryNumber: number, finished: new Set(finished.map(it => it.key)) };
   if (elsewhere.cutOff) addStray(elsewhere.cutOff);
 }
@@ -145,7 +158,7 @@ function abandonTry(current: Try): void {
 /** Suspends the run until an operator lets the step try again, or ends it. Returns the step's result if the operator gives it. */
 async function awaitResume({ step, journal }: Try, request: Request | undefined, error: unknown): Promise<[unknown] | undefined> {
   const reason = request && outcomeOf(request)?.failure ? describeFailure(request) : messageOf(error) + (request ? `, and waits for ${request.kind}` : "");
-  const advice = step.isUndo || (request && isDeclined(request)) ? "" : GIVE_UP_ADVICE;
+  const advice = adviceFor(step, request);
   const decision = await suspend(step, "E0361", `has failed ${countText(journal.failures)}: ${reason}${advice}`);
   journal.failures = 0;
   if (!decision) return undefined;
@@ -176,12 +189,71 @@ async function withdrawAll({ requests }: Journal): Promise<void> {
   await Promise.all(open.map(({ state }) => state.is === "open" && state.end));
 }
 
+function mayGiveUp(step: Step): boolean {
+  return step.options.otherwise !== undefined || (step.options.retry?.isLimited === true && !step.mustFinish && !hasUnansweredWrite(step));
+}
+
+/** Returns why the function must keep waiting for a request whose failure it has got in this turn. An empty reason needs no operator. */
+function reasonToStay(current: Try, request: Request, verdict: Verdict): string | undefined {
+  const { step, journal, changedAt } = current;
+  if (isLastingConflict(request) && request.failures < attemptsOf(step)) return "";
+  const isUsedUp = verdict === "transient" && request.failures + journal.failures >= attemptsOf(step);
+  if ((needsConsent(request) && !step.options.otherwise) || (isUsedUp && !mayGiveUp(step))) return describeFailure(request) + adviceFor(step, request);
+  // No turn can be rolled back while a run is being cancelled.
+  if (verdict === "declined" || (verdict === "bug" && (step.isUndo || step.mustFinish))) return describeFailure(request);
+  if (verdict !== "restart" || !changedAt) return undefined;
+  return `${describeFailure(request)}; a resume sends it again, and \`--resend\` lets the function make new credentials and repeat its change at ${changedAt}`;
+}
+
+/** Keeps the function waiting at its request, where the alternative is to run it again. Returns only if that is not possible. */
+function stayAtRequest(current: Try, verdict: Verdict, error: unknown): void {
+  const refused = verdict === "refusal" ? passedRefusal(current, error) : undefined;
+  if (refused) current.last = refused;
+  const { step, last } = current;
+  if (!last) return;
+  const reason = answered() === last ? reasonToStay(current, last, verdict) : undefined;
+  if (reason !== undefined) scheduler("withdrawReply", reason);
+  if (verdict !== "refusal" && verdict !== "bug") return;
+  const hasPolled = hasSucceeded(last) && step.options.retry?.isLimited;
+  noteEscape(last, error, verdict === "refusal" && !hasPolled && !ownKindOf(step, error));
+}
+
+/** Returns the refused request at which the function has thrown, if a `finally` block has made another since. */
+function passedRefusal({ journal, last, number }: Try, error: unknown): Request | undefined {
+  if (!last || !scheduler("isOlder", error, outcomeOf(last))) return undefined;
+  const isCause = (it: Request): boolean => it.usedIn === number && outcomeOf(it)?.failure === "refusal" && scheduler("isOlder", outcomeOf(it), error);
+  return journal.requests.findLast(isCause);
+}
+
+/** With `retry`, an author expects the function to run again, as in a loop, after a failure that no resend can repair. */
+function isOwnRetry(current: Try): boolean {
+  const failed = transientRequest(current);
+  return current.step.options.retry !== undefined && (!failed || failed.isStreamed === true);
+}
+
+/** Asks before a try that would change older data a second time. Returns the step's result if the operator gives it. */
+async function confirmRerun(step: Step, journal: Journal): Promise<[unknown] | undefined> {
+  const resend = step.partialRetry ? "runs it without keeping the changes before its refused write" : "runs it";
+  const problem = `must run its function again, which would repeat its change at ${journal.changedAt} (return results instead; \`--resend\` ${resend}, and \`--answer\` gives its result)`;
+  const decision = await requireDecision(step, "E0364", problem);
+  journal.changedAt = undefined;
+  await commitDecision();
+  if (decision.action === "fail") throw new FinalError(decision.message);
+  if (decision.action === "answer") return [decision.value];
+  if (step.partialRetry) {
+    step.repetition = { retry: step.partialRetry, changes: undefined, resumes, isPartial: true };
+    scheduler("repeatStep", step.partialRetry);
+  }
+  step.partialRetry = undefined;
+  return undefined;
+}
+
 /** Waits until the next try is due. Returns a result that an operator gives instead, or throws the error that ends the step. */
 async function recover(current: Try, verdict: Verdict, error: unknown): Promise<[unknown] | undefined> {
   const { step, journal } = current;
   const { frame } = step.caller;
   // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
-  const isResumed = current.resumes !== resumes;
+  const isResumed = current.resumes !== resumes && !current.changedAt;
   if (verdict === "bug" && !isResumed) throw mark(error, verdict, frame);
   // An SDK wraps the error of `fetch`.
   if (isCancellation(error) || isCancellation((error as Error | undefined)?.cause)) noteCancelledTask(current);
@@ -196,20 +268,24 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   if (verdict === "stuck") return await askAboutResult(current, `cannot finish: ${messageOf(error)}`);
   journal.failures += (request?.failures ?? 0) + (isCounted ? 0 : 1);
   journal.isRenewed = false;
-  if (verdict !== "declined" && journal.failures < attemptsOf(step)) {
+  if (verdict === "spent") scheduler("report", "ambiguous", labelOf(step), `it has used its fallback after a write: ${messageOf(error)}`);
+  const isSpent = verdict === "spent" || (step.options.otherwise && request && isInDoubt(request) && !request.hasConsent && !isRepeatable(request));
+  if (verdict !== "declined" && !isSpent && journal.failures < attemptsOf(step)) {
     step.hasBackedOff = true;
     await backOff(step, request, error, delayOf(step, request, journal.failures));
     return undefined;
   }
-  if (verdict === "declined" || !step.options.otherwise) return await awaitResume(current, request, error);
+  if (verdict === "declined" || !mayGiveUp(step)) return await awaitResume(current, request, error);
   await withdrawAll(journal);
-  throw mark(isCancellation(error) ? new Error(messageOf(error)) : error, verdict, frame);
+  throw mark(isCancellation(error) ? new Error(messageOf(error)) : error, "transient", frame);
 }
 
 /** Tries until the function returns. It throws a refusal, a bug, a cancellation, or the error that `otherwise` takes. */
 export async function runTries(step: Step, journal: Journal): Promise<unknown> {
   const { caller, options } = step;
   for (let restarts = 0; ; ) {
+    const decided = journal.changedAt && (await confirmRerun(step, journal));
+    if (decided) return decided[0];
     const current = beginTry(step, journal);
     if (elsewhere.failed) current.earlierFailure = elsewhere.failed;
     const task: Task = { frame: caller.frame, names: { id: journal.id }, step, attempt: current, saga: caller.saga, outer: caller };
@@ -232,6 +308,8 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       scheduler("endTask", current.scope, error);
       const verdict = judgeEnding(current, ending, error);
       if (verdict === "transient" && ending.by !== "failure") withdrawTimeout(current);
+      stayAtRequest(current, verdict, error);
+      if (verdict === "transient" && ending.by === "throw" && isOwnRetry(current)) current.changedAt = undefined;
       restarts = verdict === "restart" ? restarts + 1 : 0;
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
@@ -240,6 +318,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       abandonTry(current);
       throw error;
     } finally {
+      if (current.changedAt) journal.changedAt = current.changedAt;
       if (undoing.size > 0) undoing.delete(current);
     }
   }

@@ -92,7 +92,7 @@ indexes!(KeySpace {
     0 BY_SCOPE: |space| Some(Tag::of_node(space.scope)),
     1 WITH_UUIDS: |space| (!space.generated.is_empty()).then_some(Tag::SET),
     /// The spaces of work that has run before and failed.
-    2 REPEATED: |space| (space.cause.generation > 1).then_some(Tag::SET),
+    2 REPEATED: |space| (space.cause.repetitions() > 1).then_some(Tag::SET),
     /// The spaces of handlers, and those whose step may have been dropped.
     3 UNCHECKED: |space| (space.scope.is_some() && !space.has_step.0).then_some(Tag::SET),
 });

@@ -3,10 +3,14 @@
 //! Only the turn that throws such an error can be rolled back to a state that a fix can continue from. A `finally`
 //! block, a saga or a promise without a listener therefore cannot carry the error into a later turn.
 
+use super::writes::is_own;
 use super::{Abort, Scheduler, Setting};
 use crate::protocol::{Input, reserved};
-use js::data::value::Value;
-use js::image::layout::scope;
+use js::data::FunctionIndex;
+use js::data::value::{HeapId, Value};
+use js::error::Trap;
+use js::image::layout::{coroutine, scope};
+use js::image::{Class, Flags};
 
 /// The effect of a bug in one turn.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -54,6 +58,40 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(());
         }
         Err(self.machine.uncaught(error).into())
+    }
+
+    /// Implements the operation `isOwnError`.
+    pub(super) fn is_own_error(&self, error: &Value<'p>) -> bool {
+        let error = self.machine.node_of(error, Class::Error);
+        error.is_some_and(|it| self.machine.node(it).has(Flags::OWN_ERROR))
+    }
+
+    /// Implements the operation `isInOwnCode`.
+    pub(super) fn is_in_own_code(&self) -> bool {
+        let mut functions = self.machine.running_functions();
+        functions.any(|it| is_own(self.machine, it))
+    }
+
+    /// Implements the operation `hasOwnWaitSince`. Nodes are numbered by age.
+    pub(super) fn has_own_wait_since(&self, marker: Option<HeapId>, scope: Option<HeapId>) -> bool {
+        let machine = &*self.machine;
+        self.changes.table.suspended.iter().any(|id| {
+            let call = machine.node(*id);
+            let awaited = call.slot(coroutine::AWAITED).as_node();
+            let function = call.slot(coroutine::FUNCTION).as_node();
+            awaited.map(HeapId::index) > marker.map(HeapId::index)
+                && self.is_suspended(*id)
+                && function.is_some_and(|it| is_own(machine, FunctionIndex(machine.node(it).word)))
+                && self.is_within(call.slot(coroutine::SCOPE).as_node(), scope)
+        })
+    }
+
+    /// Implements the operation `isUncaught`.
+    pub(super) fn is_uncaught(&mut self, until: Value<'p>) -> Result<bool, Trap> {
+        match until.as_node().or_else(|| self.result_promise()) {
+            Some(result) => self.machine.is_uncaught_until(result),
+            None => Ok(false),
+        }
     }
 
     /// Makes the turn suspend the run. Returns false if the run is being cancelled, and so must be able to end.

@@ -69,8 +69,14 @@ impl<'p> Scheduler<'_, 'p> {
         let prepared = self.prepare_request(&to, outgoing)?;
         self.note_saga_step(&to, &message, prepared.key.as_ref())?;
         let sequence = self.next_call();
-        let request = (prepared.key.as_ref())
+        let mut request = (prepared.key.as_ref())
             .map(|key| self.new_request(key, (timeout_ms, policy), unless.is_some()));
+        // The runtime has decided to make this attempt, and the node would refuse it as a repetition.
+        if flags & CallId::AT_MOST_ONCE != 0 && self.machine.semantics.stops_at_requests() {
+            request
+                .iter_mut()
+                .for_each(|it| it.options.may_repeat = false);
+        }
         // The retry of a detached call sends it again, which the called worker must recognise.
         let may_be_resent = prepared.is_recorded
             && request.is_none()

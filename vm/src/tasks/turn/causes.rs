@@ -55,6 +55,20 @@ impl Scheduler<'_, '_> {
         core.cause.unwrap_or(Cause::new(core.identity.run))
     }
 
+    /// Returns the cause of the running method or run.
+    pub(crate) fn frame_cause(&mut self) -> Cause {
+        let Some(handler) = self.handler_of(self.machine.state.scope) else {
+            return self.run_cause();
+        };
+        let space = self.space_of(Some(handler));
+        self.ledger().spaces[space].cause
+    }
+
+    /// Implements the operation `callerHasUndos`.
+    pub(crate) fn caller_has_undos(&mut self) -> bool {
+        self.frame_cause().has_undos()
+    }
+
     /// Returns the cause of the message that this turn delivers.
     pub(crate) fn message_cause(&self) -> Cause {
         let context = self.setting.context;

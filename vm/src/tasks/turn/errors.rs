@@ -122,7 +122,10 @@ impl<'p> Scheduler<'_, 'p> {
                 stack: uncaught.stack,
                 is_bug: is_misuse
                     || self.machine.is_engine_error(thrown)
-                    || self.is_called_bug(thrown),
+                    || self.is_called_bug(thrown)
+                    || thrown
+                        .as_node()
+                        .is_some_and(|it| self.changes.methods.own_bug == Some(it)),
                 is_rolled_back,
             };
             origin.add_to(&mut properties);

@@ -96,6 +96,7 @@ impl<'p> Scheduler<'_, 'p> {
         // The shard answers a request for the result from the mailbox, once the run has ended.
         if table.ending.is_some()
             || self.is_deleting()
+            || self.is_finishing()
             || (self.setting.is_workflow() && name.is_some_and(|name| *name == *reserved::RESULT))
             || (is_exclusive && table.handlers.iter().any(|handler| handler.is_exclusive))
         {
@@ -395,7 +396,8 @@ impl<'p> Scheduler<'_, 'p> {
             }
             Err(error) => Err(error),
         };
-        if reply.is_ok() || (is_first_turn && keeps_changes) {
+        // In a stored program, `keepChanges` also keeps a deletion.
+        if reply.is_ok() || (is_first_turn && keeps_changes && !self.changes.methods.has_failed) {
             self.confirm_deletion(scope);
         }
         self.end_span(Some(scope), reply.as_ref().err());

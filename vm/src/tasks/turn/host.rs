@@ -6,7 +6,7 @@ use super::tree_commands::{has_no_tree_functions, refusal};
 use super::{Changes, Scheduler, Setting};
 use crate::functions::RunHost;
 use js::codes;
-use js::data::value::{HostRef, Value};
+use js::data::value::{HeapId, HostRef, Value};
 use js::data::{Address, Data, Symbolic};
 use js::error::Trap;
 use js::image::Intrinsic;
@@ -150,6 +150,14 @@ impl<'p> Host<'p> for TaskHost<'_> {
 
     fn resolve(&self, symbolic: Symbolic) -> Option<Data> {
         self.run.resolve(symbolic)
+    }
+
+    fn note_write(&self, machine: &mut Machine<'p>, target: HeapId) -> bool {
+        // The scheduler's own writes are not the script's.
+        let Ok(instance) = self.changes.try_borrow().map(|it| it.root) else {
+            return true;
+        };
+        super::changes::note_write(machine, self.setting.program, instance, target)
     }
 
     fn now_ms(&self) -> Result<f64, Trap> {

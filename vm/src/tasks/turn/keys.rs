@@ -60,12 +60,18 @@ impl Scheduler<'_, '_> {
             step,
             is_undo,
             is_resent,
+            has_undos,
         } = std::mem::take(&mut request.recorded);
         let is_service = self.may_be_service(to);
         let key_origin = if is_resent {
             KeyOrigin::Repeated
         } else {
             KeyOrigin::New
+        };
+        let cause = if has_undos {
+            Cause::with_undos(key.0)
+        } else {
+            Cause::new(key.0)
         };
         Prepared {
             key: is_service.then_some(RequestKey {
@@ -75,7 +81,7 @@ impl Scheduler<'_, '_> {
                 repeats_step: false,
             }),
             label: Label {
-                cause: (!is_service).then(|| Cause::new(key.0)),
+                cause: (!is_service).then_some(cause),
                 context: (step.is_some() || is_resent).then(|| {
                     Box::new(CallContext {
                         step,

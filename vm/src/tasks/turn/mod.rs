@@ -7,6 +7,7 @@ mod bugs;
 mod calls;
 mod cancellation;
 mod causes;
+mod changes;
 mod continuations;
 mod errors;
 mod handler_ends;
@@ -31,7 +32,6 @@ mod spans;
 mod states;
 mod stored;
 mod streams;
-mod timeouts;
 mod timers;
 mod tracer;
 mod tree_commands;
@@ -39,7 +39,9 @@ mod tries;
 mod turn_budget;
 mod values;
 mod waits;
+mod withdrawals;
 mod workflows;
+mod writes;
 
 pub(super) use handlers::RUN;
 
@@ -70,7 +72,7 @@ use continuations::Backlog;
 use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
-use timeouts::{Timeout, Withdrawal};
+use withdrawals::{Withdrawable, Withdrawal};
 
 pub(crate) use stored::{is_hashed_header, is_key_header};
 pub(crate) use tracer::Tracer;
@@ -175,7 +177,9 @@ struct Changes {
     is_killed: bool,
     /// Set if the turn can be divided.
     backlog: Option<Backlog>,
-    timeout: Timeout,
+    withdrawable: Withdrawable,
+    /// The promise of the call whose reply has begun this turn.
+    replied_call: Option<HeapId>,
 }
 
 impl Changes {
@@ -224,7 +228,8 @@ impl Changes {
             is_input_final: false,
             is_killed: false,
             backlog: None,
-            timeout: Timeout::Impossible,
+            withdrawable: Withdrawable::No,
+            replied_call: None,
         }
     }
 
@@ -333,15 +338,20 @@ pub(crate) fn run_tasks(
     context: &TurnContext<'_>,
     observers: Observers<'_>,
 ) -> Turn {
-    match input {
-        Input::Timer { timer } if script.0.rules().records_steps() => {
-            timeouts::run_timer(observers, |withdrawal| {
-                let input = Input::Timer { timer };
-                run_once(script, core, tasks, input, context, observers, withdrawal)
-            })
-        }
-        _ => run_once(script, core, tasks, input, context, observers, &mut None),
+    if !withdrawals::is_withdrawable(&input) || !script.0.rules().records_steps() {
+        return run_once(script, core, tasks, input, context, observers, &mut None);
     }
+    withdrawals::run_withdrawable(observers, |withdrawal| {
+        run_once(
+            script,
+            core,
+            tasks,
+            input.clone(),
+            context,
+            observers,
+            withdrawal,
+        )
+    })
 }
 
 /// Takes the `withdrawal` of an earlier execution of the turn, and leaves one there if this execution does not count.
@@ -366,7 +376,7 @@ fn run_once(
     };
     // The changes are large, so they stay in place.
     let mut changes = RefCell::new(Changes::of(core, setting.tasks));
-    changes.get_mut().timeout = Timeout::of(&setting, &input, withdrawal.take());
+    changes.get_mut().withdrawable = Withdrawable::of(&setting, &input, withdrawal.take());
     let host = TaskHost::new(setting, &changes);
     let on_bug = OnBug::of(&setting, &input);
     let raised = host.changes.borrow_mut().prepare(&setting, &input, on_bug);
@@ -404,7 +414,7 @@ fn run_once(
         Ok(committed) => store((program, definition), core, tasks, committed, changes),
         Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
         Err(abort) => {
-            *withdrawal = mem::take(&mut changes.timeout).into_withdrawal();
+            *withdrawal = mem::take(&mut changes.withdrawable).into_withdrawal();
             observers.note_rollback();
             undone(core, abort, changes, context)
         }
@@ -459,7 +469,7 @@ fn undone(core: &mut RunCore, abort: Abort, changes: &Changes, context: &TurnCon
 fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Result<End, Abort> {
     let has_backlog = host.changes.borrow().backlog.is_some();
     module_timers::fire_before(machine, host, &input)?;
-    timeouts::resend_before(machine, host, &input)?;
+    withdrawals::announce(machine, host, &input)?;
     let mut step = match host.setting.tasks {
         None => start(machine, host, input)?,
         Some(_) if has_backlog => host.schedule(machine, |it| it.deliver_in_order(input))?,

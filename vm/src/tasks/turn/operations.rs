@@ -1,118 +1,116 @@
 //! The operations on which `vm/runtime/api` builds workflows and actors. Its `natives.d.ts` describes each of them.
 
-use super::Scheduler;
+mod table;
 
+use self::table::{Given, operations, text_of};
+use super::Scheduler;
 use crate::commands::schedule::{Missed, Schedule};
-use crate::protocol::{Cause, StepKey, Unresolved, UnresolvedKind, recorded_key, reserved};
+use crate::protocol::{Note, StepKey, Unresolved, UnresolvedKind, recorded_key, reserved};
 use crate::spans::Operation;
 use js::codes;
-use js::data::value::Value;
+use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
 use js::image::HeapNode;
 use js::image::layout::scope;
 use js::machine::standard::Completion;
 
-fn text_of(value: &Value<'_>) -> String {
-    value
-        .as_text()
-        .map(|text| text.to_string_lossy())
-        .unwrap_or_default()
+operations! { it;
+    // Tasks and scopes.
+    "beginFrame"(task: Value) => it.begin_frame(task);
+    "beginTask"(task: Value, kind: String, name: Value) => it.begin_task(task, &kind, name);
+    "setTask"(scope: Value, task: Value) => it.set_task(scope, task);
+    "setShield"(scope: Option<HeapId>, is_shield: bool) => it.set_shield(scope, is_shield);
+    "endTask"(scope: Option<HeapId>, error: Given) => it.end_span(scope, error.0.as_ref());
+    "mergeSaga"(inner: Value, outer: Value) => it.merge_saga(inner, outer);
+    "earnTurn"() => it.earn_turn();
+    "isTimerTurn"() => it.machine.state.is_timer_turn;
+    "turnBegan"() => Value::number(it.began_ms() as f64);
+    "nextPackageTimer"(end: Value) => it.next_package_timer(end);
+    "nextWake"() => it.next_wake();
+    "fateOf"(promise: Value, root: Value, any_race: bool) => it.fate_of(promise, root, any_race);
+
+    // Errors and suspensions.
+    "setCode"(error: Option<HeapId>, code: String) => it.set_code(error, &code);
+    "isOwnError"(error: Value) => it.is_own_error(&error);
+    "unhandledErrors"() => it.unhandled_errors();
+    "isUncaught"(until: Value) => it.is_uncaught(until);
+    "calledBug"(error: Value) => it.called_bug(&error);
+    "callerHasUndos"() => it.caller_has_undos();
+    "suspendTurn"(error: Value) => it.request_bug(&error);
+    "suspendIfUncaught"(error: Value) => it.suspend_if_uncaught(&error);
+    "awaitOperator"(error: Value, step: Value, body: Value) => it.await_operator(error, step, body);
+    "awaitUpgrade"() => it.await_upgrade();
+
+    // Requests.
+    "backOff"(failure: Value, step: Value, body: Value) => it.back_off(failure, step, body);
+    "endRetries"() => it.changes.has_new_retries = true;
+    "recall"(call: Value) => it.recall(call);
+    "withdrawTimeout"(current: Value, details: String) => it.withdraw_timeout(current, details);
+    "withdrawReply"(details: String) => it.withdraw_reply(details);
+    "repliedCall"() => it.changes.replied_call.map_or(Value::Undefined, Value::Node);
+    "isInOwnCode"() => it.is_in_own_code();
+    "hasOwnWaitSince"(marker: Option<HeapId>, scope: Option<HeapId>) => it.has_own_wait_since(marker, scope);
+    "keyText"(key: Value) => it.key_text(&key);
+    "isFromPackage"(text: String) => it.is_drawn(&text, true);
+    "report"(kind: Value, at: Value, detail: Value, key: Value) => it.report_from_runtime([kind, at, detail, key]);
+    "resolveReport"(key: Value) => it.resolve_step(it.key_named(&key), true);
+    "noteUndeclaredHost"(host: String, warning: String) => it.changes.notes.extend([Note::UndeclaredHost(host), Note::Console(warning)]);
+
+    // Methods.
+    "user"() => it.current_user();
+    "signature"(method: String) => it.signature_of(&method);
+    "parameterCount"(method: String) => it.parameter_count(&method);
+    "formerMethods"(method: String) => it.former_methods(&method);
+    "isHandler"(method: String) => it.setting.class.is_some_and(|class| class.handlers.contains(&method));
+    "isConcurrent"(method: String) => it.setting.class.is_some_and(|class| class.concurrent.contains(&method));
+    "failMethod"(error: Value, is_bug: Value) => it.fail_method(error, is_bug);
+    "deleteSelf"() => it.request_deletion();
+
+    // The retry of a dead letter.
+    "earlierProgress"() => it.earlier_progress();
+    "fields"() => it.field_values();
+    "initialFields"() => it.initial_field_values();
+    "fieldNames"() => it.field_names();
+    "changedFields"() => it.changed_fields();
+    "setField"(name: Value, value: Value) => it.set_named_field(name, value);
+    "variables"(body: Value) => it.variables_of(body);
+    "setVariable"(body: Value, name: Value, value: Value) => it.set_variable(body, name, value);
+    "repeatStep"(retry: Option<HeapId>) => it.changes.methods.repeating_retry = retry;
+    "revertFields"() => it.revert_fields();
+    "compareOriginals"(originals: Option<HeapId>) => it.compare_originals(originals);
+    "restoreOriginal"(original: Option<HeapId>) => it.restore_original(original);
+
+    // Values.
+    "isOlder"(first: Option<HeapId>, second: Option<HeapId>) => first.zip(second).is_some_and(|(first, second)| first.index() < second.index());
+    "copy"(value: Value) => it.copy_intact(value);
+    "sizeOf"(value: Value) => it.size_of(value);
+    "hash"(first: Value, second: Value, third: Value) => it.hash([first, second, third]);
+    "duration"(role: String, value: Value) => it.duration(&role, &value).map(|ms| Value::number(ms as f64));
+    "nextTime"(expression: String, after: Value) => it.next_time(&expression, after);
+    "address"(which: String) => it.own_address(&which);
+    "namedState"(options: Value, initial: Value) => it.named_state(options, initial);
+
+    // Only stored programs have these.
+    "keepChanges"() => it.changes.methods.keeps_changes = true;
+    "isNew"(word: String) => it.is_new(&word);
 }
 
 impl<'p> Scheduler<'_, 'p> {
-    /// Returns `None` for a name that is no such operation.
-    pub(super) fn operation(
-        &mut self,
-        name: &str,
-        arguments: &[Value<'p>],
-    ) -> Option<Completion<'p>> {
-        let [first, second, third] =
-            [0, 1, 2].map(|at| arguments.get(at).copied().unwrap_or(Value::Undefined));
-        Some(match name {
-            "beginFrame" => self.begin_frame(first),
-            "beginTask" => self.begin_task(first, &text_of(&second), third),
-            "awaitOperator" => self.await_operator(first, second, third),
-            "earnTurn" => Ok(self.earn_turn().into()),
-            "awaitUpgrade" => self.await_upgrade(),
-            "suspendTurn" => Ok(self.request_bug(&first).into()),
-            "calledBug" => Ok(self.called_bug(&first)),
-            "deleteSelf" => self.request_deletion(),
-            "fields" => self.field_values(),
-            "initialFields" => self.initial_field_values(),
-            "variables" => self.variables_of(first),
-            "fieldNames" => self.field_names(),
-            "revertFields" => self.revert_fields().map(|()| Value::Undefined),
-            "isConcurrent" => Ok((self.setting.class)
-                .is_some_and(|it| it.concurrent.contains(&text_of(&first)))
-                .into()),
-            "suspendIfUncaught" => self.suspend_if_uncaught(&first).map(Value::from),
-            "earlierProgress" => self.earlier_progress(),
-            "sizeOf" => self.size_of(first),
-            "backOff" => self.back_off(first, second, third),
-            "recall" => self.recall(first).map(|()| Value::Undefined),
-            "withdrawTimeout" => self.withdraw_timeout(first, text_of(&second)),
-            "endRetries" => {
-                self.changes.has_new_retries = true;
-                Ok(Value::Undefined)
-            }
-            "duration" => {
-                (self.duration(&text_of(&first), &second)).map(|ms| Value::number(ms as f64))
-            }
-            "keyText" => {
-                let key = u128::from_be_bytes(self.key_named(&first).0);
-                Ok(self.machine.text(format!("{key:032x}").as_str()))
-            }
-            "address" => Ok(self.own_address(&text_of(&first))),
-            "user" => Ok(self.current_user()),
-            "signature" => Ok(self.signature_of(&text_of(&first))),
-            "parameterCount" => Ok(self.parameter_count(&text_of(&first))),
-            "formerMethods" => Ok(self.former_methods(&text_of(&first))),
-            "isHandler" => {
-                let mut handlers = self
-                    .setting
-                    .class
-                    .into_iter()
-                    .flat_map(|class| &class.handlers);
-                let name = text_of(&first);
-                Ok(handlers.any(|known| *known == name).into())
-            }
-            "copy" => self.copy_intact(first),
-            "isFromPackage" => Ok(self.is_drawn(&text_of(&first), true).into()),
-            "isNew" => self.is_new(&text_of(&first)),
-            "fateOf" => self.fate_of(first, second, !third.is_undefined()),
-            "isTimerTurn" => Ok(self.machine.state.is_timer_turn.into()),
-            "turnBegan" => Ok(Value::number(self.began_ms() as f64)),
-            "nextTime" => self.next_time(&text_of(&first), second),
-            "namedState" => self.named_state(first, second),
-            _ => {
-                return self
-                    .command(name, arguments)
-                    .then_some(Ok(Value::Undefined));
-            }
-        })
+    fn key_text(&mut self, name: &Value<'p>) -> Value<'p> {
+        let key = u128::from_be_bytes(self.key_named(name).0);
+        self.machine.text(format!("{key:032x}").as_str())
     }
 
-    /// Performs an operation that has no result. Returns false for any other name.
-    fn command(&mut self, name: &str, arguments: &[Value<'p>]) -> bool {
-        let [first, second, third, fourth] =
-            [0, 1, 2, 3].map(|at| arguments.get(at).copied().unwrap_or(Value::Undefined));
-        match name {
-            "keepChanges" => self.changes.methods.keeps_changes = true,
-            "repeatStep" => self.changes.methods.repeating_retry = first.as_node(),
-            "setVariable" => self.set_variable(first, second, third),
-            "setField" => self.set_named_field(first, second),
-            "setTask" => self.set_task(first, second),
-            "endTask" => self.end_span(first.as_node(), arguments.get(1)),
-            "setCode" => first
-                .as_node()
-                .into_iter()
-                .for_each(|error| self.machine.set_error_code(error, &text_of(&second))),
-            "mergeSaga" => self.merge_saga(first, second),
-            "report" => self.report_from_runtime([first, second, third, fourth]),
-            "resolveReport" => self.resolve_step(self.key_named(&first), true),
-            _ => return false,
+    fn set_shield(&mut self, scope: Option<HeapId>, is_shield: bool) {
+        if let Some(id) = scope {
+            self.machine.node_mut(id).word = if is_shield { scope::UNDO } else { scope::PLAIN };
         }
-        true
+    }
+
+    fn set_code(&mut self, error: Option<HeapId>, code: &str) {
+        if let Some(error) = error {
+            self.machine.set_error_code(error, code);
+        }
     }
 
     fn key_named(&self, name: &Value<'p>) -> StepKey {
@@ -128,13 +126,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Attaches a record to the current handler or run, and returns its cause.
     fn begin_frame(&mut self, frame: Value<'p>) -> Completion<'p> {
         let current = self.machine.state.scope;
-        let Cause { id, generation } = match self.handler_of(current) {
-            Some(handler) => {
-                let space = self.space_of(Some(handler));
-                self.ledger().spaces[space].cause
-            }
-            None => self.run_cause(),
-        };
+        let cause = self.frame_cause();
         if let Some(outermost) = self
             .handler_of(current)
             .or(self.scopes_from(current).last())
@@ -143,8 +135,8 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let text = format!(
             "{:032x}{}",
-            u128::from_be_bytes(id),
-            generation.saturating_sub(1)
+            u128::from_be_bytes(cause.id),
+            cause.repetitions().saturating_sub(1)
         );
         Ok(self.machine.text(text.as_str()))
     }
@@ -188,6 +180,20 @@ impl<'p> Scheduler<'_, 'p> {
             _ => Address::bare(reserved::STORED_RESULTS),
         };
         self.machine.value(Data::from(address))
+    }
+
+    /// Returns as much of the hash of some values as a number can hold. One that cannot be sent counts as `undefined`.
+    fn hash(&mut self, values: [Value<'p>; 3]) -> Completion<'p> {
+        let mut hasher = blake3::Hasher::new();
+        for value in values {
+            let data = self.machine.freeze_tagged(&value);
+            let bytes = self.machine.caught(data)?.unwrap_or_default().encode();
+            self.machine.spend(bytes.len() as u64 / 64)?;
+            hasher.update(&bytes);
+        }
+        let mut bits = [0; 8];
+        hasher.finalize_xof().fill(&mut bits);
+        Ok(Value::number((u64::from_be_bytes(bits) >> 11) as f64))
     }
 
     /// Returns an array with a copy of a value, or `undefined` if it cannot cross between workers intact.

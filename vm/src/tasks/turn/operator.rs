@@ -4,15 +4,15 @@
 //! it, such as a cancellation, can leave a step waiting unseen.
 
 use super::{Abort, Scheduler, Step};
-use crate::protocol::Note;
 use crate::protocol::reserved::REVIVED;
+use crate::protocol::{HeldReply, Note};
 use crate::spans::Ending;
 use crate::tasks::backoffs::{FAILURE, request_id, text};
 use js::data::Data;
 use js::data::value::{HeapId, Value};
 use js::error::{ScriptError, StackFrame};
-use js::image::Slot;
 use js::image::layout::wait;
+use js::image::{Intrinsic, Slot};
 use js::machine::standard::Completion;
 
 /// The number of retrying steps that a turn reports.
@@ -167,11 +167,25 @@ impl<'p> Scheduler<'_, 'p> {
             .sleeps()
             .filter(|(_, detail)| detail.as_node().is_some());
         let waiting: Vec<HeapId> = waiting.map(|(promise, _)| promise).collect();
-        let mut decision = self.machine.thaw(decision)?;
+        let mut arguments = Vec::new();
+        let mut decision = match HeldReply::of(decision) {
+            Some(held) => {
+                if let Some(at) = self.find_call(held.call) {
+                    arguments.push(Value::Node(self.changes.table.calls[at].promise));
+                    arguments.push(self.machine.thaw(&held.decision)?);
+                }
+                Value::Undefined
+            }
+            None => self.machine.thaw(decision)?,
+        };
         for promise in waiting {
             self.wake(promise, std::mem::replace(&mut decision, Value::Undefined))?;
         }
-        Ok(self.runtime_callback("resumed")?)
+        Ok(Step::Callback {
+            function: self.machine.get(Intrinsic::Runtime.id(), "resumed")?,
+            arguments,
+            scope: None,
+        })
     }
 
     fn wake(&mut self, sleep: HeapId, decision: Value<'p>) -> Result<(), Abort> {

@@ -74,7 +74,7 @@ impl<'p> Scheduler<'_, 'p> {
     ) -> Result<(Options<'p>, Recorded), Trap> {
         const RECORDED: &[&str] = &[
             "key", "step", "isUndo", "isResent", "once", "timeout", "retry", "progress",
-            "priority", "result", "sends",
+            "priority", "result", "sends", "hasUndos",
         ];
         if !self.rules().records_steps() {
             return Ok((self.options(owner, value, known)?, Recorded::default()));
@@ -86,6 +86,7 @@ impl<'p> Scheduler<'_, 'p> {
                 .and_then(|name| Some(name.as_text()?.to_string_lossy())),
             is_undo: self.flag(&options, "isUndo")?,
             is_resent: self.flag(&options, "isResent")?,
+            has_undos: self.flag(&options, "hasUndos")?,
         };
         Ok((options, recorded))
     }

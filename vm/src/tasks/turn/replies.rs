@@ -44,6 +44,7 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(Step::Continue);
         }
         let call = self.changes.table.calls.remove(at);
+        self.changes.replied_call = Some(call.promise);
         self.cancel_timer(call.timer);
         self.check_abandoned(&call)?;
         let is_unknown =

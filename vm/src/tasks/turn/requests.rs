@@ -21,6 +21,8 @@ pub(super) struct Recorded {
     pub(super) is_undo: bool,
     /// Whether a request with this key may have arrived before.
     pub(super) is_resent: bool,
+    /// Whether a failure of the called worker or the child may undo a saga.
+    pub(super) has_undos: bool,
 }
 
 impl Scheduler<'_, '_> {

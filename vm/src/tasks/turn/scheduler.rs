@@ -19,11 +19,17 @@ use js::error::{ScriptError, Trap};
 use js::image::layout::{coroutine, promise, scope, wait};
 use js::image::{Class, Flags, HeapNode};
 use js::machine::Machine;
-use js::machine::standard::Event;
+use js::machine::standard::{Completion, Event};
 use js::stored::Rules;
 
 /// The number of unhandled rejections that a run remembers, and that one turn notes.
 const REJECTIONS_MAX: usize = 16;
+
+fn is_unhandled(machine: &Machine<'_>, rejected: HeapId) -> bool {
+    let reason = machine.node_of(&machine.field(rejected, promise::RESULT), Class::Error);
+    let is_cancellation = reason.is_some_and(|error| machine.node(error).slots.len() > 1);
+    !machine.node(rejected).has(Flags::HANDLED) && !is_cancellation
+}
 
 pub(super) struct Scheduler<'s, 'p> {
     pub(super) machine: &'s mut Machine<'p>,
@@ -100,6 +106,8 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 self.note(Note::Late)
             }
             Input::Timer { timer } => self.receive_timer(timer),
+            // The outcome stands, so a cancellation only ends the wait for the remaining work.
+            Input::Cancel if self.is_finishing() => Ok(self.runtime_callback("stopFinishing")?),
             Input::Cancel if self.changes.table.ending.is_none() => {
                 self.cancel_self()?;
                 Ok(Step::Continue)
@@ -187,6 +195,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             .class
             .is_some_and(|class| !class.handlers.is_empty());
         match self.machine.outcome(result) {
+            Some(_) if self.is_finishing() => Ok(Step::End(End::Waiting)),
             Some(Ok(result)) => self.complete(result),
             Some(Err(thrown)) => self.fail(&thrown),
             None if has_methods || self.can_wake() => Ok(Step::End(End::Waiting)),
@@ -419,13 +428,23 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
+    /// Implements the operation `unhandledErrors`.
+    pub(super) fn unhandled_errors(&mut self) -> Completion<'p> {
+        let rejected = self
+            .changes
+            .table
+            .rejected
+            .iter()
+            .chain(&self.changes.rejected);
+        let unhandled = rejected.filter(|id| is_unhandled(self.machine, **id));
+        let errors = unhandled.map(|id| self.machine.node(*id).slot(promise::RESULT).clone());
+        let errors: Vec<_> = errors.take(REJECTIONS_MAX).collect();
+        self.machine.array_of(errors).map(Value::Node)
+    }
+
     fn note_rejections(&mut self) {
         let machine = &*self.machine;
-        let is_unhandled = |id: &HeapId| {
-            let reason = machine.node_of(&machine.field(*id, promise::RESULT), Class::Error);
-            let is_cancellation = reason.is_some_and(|error| machine.node(error).slots.len() > 1);
-            !machine.node(*id).has(Flags::HANDLED) && !is_cancellation
-        };
+        let is_unhandled = |id: &HeapId| is_unhandled(machine, *id);
         let remembered = &mut self.changes.table.rejected;
         remembered.retain(is_unhandled);
         let rejected = self.changes.rejected.drain(..).filter(is_unhandled);

@@ -58,6 +58,7 @@ impl<'p> Scheduler<'_, 'p> {
         if period_ms.is_none() {
             self.follow_try_clock(terms, delay_ms as f64)?;
         }
+        self.note_package_timer(terms, delay_ms);
         let timer = self.set_timer(period_ms.unwrap_or(delay_ms));
         let id = timer + 1;
         self.changes.table.timers.push(Timer {

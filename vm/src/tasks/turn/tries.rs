@@ -136,7 +136,7 @@ impl<'p> Scheduler<'_, 'p> {
         if let Some(delay_ms) = property(self.machine, terms, "delay").and_then(Slot::as_number) {
             self.machine
                 .set(record, "timerDelay", Value::number(delay_ms))?;
-            self.changes.timeout.note_fired(record);
+            self.changes.withdrawable.note_fired(record);
         }
         Ok(None)
     }

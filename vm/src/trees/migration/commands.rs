@@ -162,6 +162,23 @@ pub(crate) fn others(program: &Program, worker: &WorkerDefinition) -> OtherEffec
     effects.collect()
 }
 
+/// Describes all that decides about a worker's requests and its result. For a workflow, that is its code.
+pub(crate) fn behaviour_of(program: &Program, worker: &WorkerDefinition) -> Vec<String> {
+    let texts = Renderer {
+        program,
+        worker,
+        cache: &Default::default(),
+    };
+    let bodies = worker.code.instructions.iter().filter_map(|it| match it {
+        Instruction::RunTasks { body, .. } => Some(texts.operand(0, *body)),
+        _ => None,
+    });
+    let commands = commands(program, worker).into_iter();
+    let deciding =
+        commands.filter(|it| it.kind == Kind::Call || !it.kind.waits() && !it.arguments.is_empty());
+    bodies.chain(deciding.map(|it| it.arguments)).collect()
+}
+
 /// Returns the range of the commands in a command's first block.
 pub(crate) fn inside_of(
     worker: &WorkerDefinition,

@@ -39,7 +39,9 @@ impl<'a> Run<'a> {
         let branch = &self.next.branches[branch];
         let position = self.position(branch.instruction);
         if self.tracks_sagas() && (self.is_cancelled || position.is_in_saga()) {
-            self.report(position.abandoned(branch));
+            let has_rules = self.definition.tree_rules(self.semantics).is_some();
+            let child = || position.awaited_child().filter(|_| has_rules);
+            self.report(position.abandoned(branch).or_else(child));
         }
     }
 

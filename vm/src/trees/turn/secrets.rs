@@ -79,7 +79,14 @@ fn selects(data: &Data, name: &str, rules: &TreeRules, limits: &Limits) -> bool 
         Data::Error(error) => error.properties().iter().any(|(_, it)| within(it)),
         Data::Text(text) if rules.computes_secret_names && *text == *name => true,
         Data::Text(text) => {
-            Data::from_json(&text.to_string_lossy(), limits).is_ok_and(|parsed| within(&parsed))
+            let text = text.to_string_lossy();
+            match js::data::parse_foreign_json(&text, limits, false) {
+                Ok(parsed) => within(&parsed),
+                // `JSON.parse` may accept what exceeds a limit here.
+                Err(_) => {
+                    text.contains('{') && (text.contains("\\u") || text.contains("\"secret\""))
+                }
+            }
         }
         _ => false,
     }

@@ -22,7 +22,11 @@ pub(super) async fn publish(
     request: &Dispatch,
 ) -> Result<(), PublishError> {
     let never = |code: &str, message: String| {
-        PublishError::Permanent(ServiceError::new(code, message, false))
+        let details = vm::Data::object_from([("sent", vm::Data::Boolean(false))]);
+        PublishError::Permanent(ServiceError {
+            details: details.ok().map(cluster::Body::from_data),
+            ..ServiceError::new(code, message, false)
+        })
     };
     let payload =
         replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;

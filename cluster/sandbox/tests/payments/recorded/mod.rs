@@ -81,6 +81,12 @@ fn is_justified(world: &World, order: &Order, (code, message): &(String, String)
     let has_restore = !world.lost_ms.is_empty();
     match code.as_str() {
         "E0301" => message.contains("reading 'code'"),
+        // Without an undo of its own, the step `ship` cannot tell a bare 402 from an unpaid account.
+        "E0361" | "E0362"
+            if message.starts_with("step \"ship\"") && message.contains("status 402") =>
+        {
+            true
+        }
         "E0361" => outage.end - outage.start >= 10 * HOUR_MS,
         "E0362" if message.contains("idempotent: false") => true,
         // A run that waits for its operator holds its other requests too.

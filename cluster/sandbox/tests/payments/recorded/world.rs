@@ -60,7 +60,10 @@ pub(super) struct Programs {
 }
 
 pub(super) fn compile(files: &BTreeMap<String, String>) -> Program {
-    compiler::compile_files(driver::ENTRY, files, &BuildLimits::default())
+    let mut files = files.clone();
+    let manifest = r#"{ "hosts": { "bank": { "idempotent": true } } }"#;
+    files.insert("troupe.project.json".to_owned(), manifest.to_owned());
+    compiler::compile_files(driver::ENTRY, &files, &BuildLimits::default())
         .unwrap_or_else(|error| panic!("{}\n{:?}", files[driver::ENTRY], error.diagnostics))
         .program
 }

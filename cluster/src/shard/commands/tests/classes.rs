@@ -58,7 +58,7 @@ fn only_a_waiting_client_gets_a_result_or_an_error() {
     assert!(bench.dead().is_empty());
     send(&mut bench, Command::Send, "refuse");
     assert_eq!(bench.dead().len(), 1);
-    assert_eq!(states(&bench, "Counter/a"), [r#"{"total":4}"#]);
+    assert_eq!(states(&bench, "Counter/a"), [r#"{"total":-1}"#]);
 }
 
 #[test]

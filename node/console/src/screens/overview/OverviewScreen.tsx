@@ -12,6 +12,7 @@ import { FailingServices } from "./FailingServices";
 import { Failures } from "./Failures";
 import { FirstRun } from "./FirstRun";
 import { Totals } from "./Totals";
+import { UndeclaredHosts } from "./UndeclaredHosts";
 import { UnsafeWorkers } from "./UnsafeWorkers";
 import { WorkerCounts } from "./WorkerCounts";
 
@@ -48,6 +49,7 @@ export default function OverviewScreen(): ReactElement {
   return (
     <Page title="Overview">
       <UnsafeWorkers />
+      <UndeclaredHosts />
       <QueryState query={counts} rows={8}>
         {({ workers }) => (countOf(workers) > 0 ? <Dashboard workers={workers} /> : <WithoutInstances />)}
       </QueryState>

@@ -54,6 +54,7 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
         );
     }
     print_unsafe_workers(&page.unsafe_workers);
+    print_undeclared_hosts(&page.undeclared_hosts);
     print_deadlocks(arguments, &page);
     print_dead_letters(arguments, &client);
     print_queues(arguments, &client);
@@ -90,6 +91,20 @@ fn print_unsafe_workers(workers: &[api::UnsafeWorker]) {
         let names = names.join(", ");
         output::line(&format!(
             "warning: {file} ({names}) was compiled with unsafe rules: {message}"
+        ));
+    }
+}
+
+/// Prints one warning for each host. The list is sorted by host.
+fn print_undeclared_hosts(hosts: &[api::UndeclaredHost]) {
+    for same in hosts.chunk_by(|left, right| left.host == right.host) {
+        let host = &same[0].host;
+        let workers: Vec<&str> = same.iter().map(|it| it.worker.as_str()).collect();
+        output::line(&format!(
+            "warning: a write of {} to {host} that gets no definite answer suspends its run; add one of these to `hosts` in \
+             the manifest:\n  \"{host}\": {{ \"idempotent\": true }}   if it honours Idempotency-Key, or a repetition is \
+             harmless\n  \"{host}\": {{ \"idempotent\": false }}  to keep deciding about each such write",
+            workers.join(", ")
         ));
     }
 }

@@ -12,7 +12,6 @@ mod options;
 mod random_keys;
 mod requests;
 mod script;
-mod step_names;
 mod unawaited;
 
 use std::collections::BTreeSet;
@@ -72,7 +71,6 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
 
 fn check_workflows(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let mut found = unawaited::check(script);
-    found.extend(step_names::check(script));
     found.extend(options::check(script));
     found.extend(methods::check(script));
     found.extend(random_keys::check(script));

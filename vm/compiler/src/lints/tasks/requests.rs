@@ -5,21 +5,8 @@ use oxc_span::GetSpan;
 
 use super::script::{Route, Script, Target, argument, method};
 
-/// The first words of the names of requests that are taken to have no side effect.
-const READS: &[&str] = &[
-    "balance", "check", "count", "fetch", "find", "get", "has", "head", "is", "list", "load",
-    "lookup", "options", "poll", "query", "quote", "read", "search", "status", "validate",
-];
-
 /// The options of a request, if they are written in the same file.
 pub(super) type Options<'a> = Option<&'a Expression<'a>>;
-
-/// A message to a service or a worker, or the start of a child.
-pub(super) struct Request<'w> {
-    pub(super) route: Route<'w>,
-    /// Whether repeating it may do harm.
-    pub(super) has_effect: bool,
-}
 
 impl<'w> Route<'w> {
     fn new<'a>(
@@ -82,49 +69,29 @@ pub(super) fn acts(script: &Script<'_, '_, '_>, call: &CallExpression<'_>) -> bo
     !script.program.has_trees || script.is_in_async_code(call.node_id.get())
 }
 
-/// Recognizes a request in async code.
+/// Recognizes a message to a service or a worker, or the start of a child, in async code.
 pub(super) fn request<'w, 'a>(
     script: &Script<'_, 'w, 'a>,
     call: &'a CallExpression<'a>,
-) -> Option<Request<'w>> {
-    let text = |value: Option<&'a Expression<'a>>| match value {
-        Some(Expression::StringLiteral(text)) => Some(text.value.as_str()),
-        _ => None,
-    };
-    let (route, verb) = match script.callee(call) {
+) -> Option<Route<'w>> {
+    match script.callee(call) {
         Some(function @ ("call" | "send" | "spawn")) if acts(script, call) => {
-            let (to, message, options) = (argument(call, 0)?, argument(call, 1), argument(call, 2));
-            let mut route = Route::new(script, script.target(to), name(script, to), options);
+            let to = argument(call, 0)?;
+            let mut route = Route::new(
+                script,
+                script.target(to),
+                name(script, to),
+                argument(call, 2),
+            );
             route.is_one_way = function == "send";
-            let verb = if route.name == "Http" {
-                text(script.given(message, "method")).or(Some("GET"))
-            } else {
-                text(script.given(message, "type"))
-            };
-            (route, verb)
+            Some(route)
         }
-        Some("fetch") => {
-            let options = argument(call, 1);
-            let verb = text(script.given(options, "method")).or(Some("GET"));
-            (Route::new(script, Target::Service, "Http", options), verb)
-        }
-        _ => {
-            let (object, verb) = method(call)?;
-            (stub(script, object)?.0, Some(verb))
-        }
-    };
-    let has_effect = !verb.is_some_and(is_read)
-        && route.name != "Log"
-        && !matches!(route.target, Target::Unknown);
-    Some(Request { route, has_effect })
-}
-
-/// Returns whether a name such as `getRate` or `GET_RATE` starts with one of `READS`.
-pub(super) fn is_read(name: &str) -> bool {
-    let is_capitals = !name.contains(char::is_lowercase);
-    let mut words = name
-        .split(|letter: char| !letter.is_alphabetic() || (letter.is_uppercase() && !is_capitals));
-    words
-        .next()
-        .is_some_and(|first| READS.iter().any(|read| first.eq_ignore_ascii_case(read)))
+        Some("fetch") => Some(Route::new(
+            script,
+            Target::Service,
+            "Http",
+            argument(call, 1),
+        )),
+        _ => Some(stub(script, method(call)?.0)?.0),
+    }
 }

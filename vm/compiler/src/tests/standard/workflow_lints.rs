@@ -3,11 +3,9 @@
 use super::lints::{check, diagnostics};
 
 const SCRIPT: &str = "
-    import { actor, allMethodsFinished, emit, keepChanges, remote, saga, schedule, send, service, sleep, start, step, until, workflow } from 'troupe';
+    import { actor, allMethodsFinished, emit, remote, saga, schedule, send, service, sleep, start, step, until, workflow } from 'troupe';
     const bank = service('Bank'), mail = service('Mail', { wait: false }), no = new Error('no'), HOUR = 60 * 60_000;
-    function ensure(condition) { if (!condition) throw no }
     export const Cart = actor(class { add() {} private reset() {} });
-    class Counting { count() { this.n++ } }
     class Refunding { async refund() { await bank.refund() } }
     BODY";
 
@@ -23,48 +21,6 @@ fn check_workers(worker: &str, cases: &str) {
         })
         .collect();
     check(SCRIPT, &[&workers.join("\n")]);
-}
-
-#[test]
-fn a_throw_after_a_change_is_reported() {
-    let cases = "
-        if (x) { this.n++; «W0056 throw no;» }
-        if (++this.n > 3) «W0056 throw no;»
-        this.list.push(x); «W0056 ensure(x)»
-        this.count(); «W0056 throw no;»
-        await this.#note(); «W0056 throw no;»
-        const user = this.users.get(x); user.misses += 1; «W0056 throw no;»
-        for (const user of this.users) delete user.code; «W0056 throw no;»
-        x.forEach(one => this.seen.add(one)); «W0056 throw no;»
-        for (const one of x) { if (!one) «W0056 throw no;» this.n++ }
-        await mail.alert(); «W0056 throw no;»
-        emit(x); «W0056 throw no;»
-        schedule.set('go', { after: '1h' }); «W0056 throw no;»
-        await crypto.subtle.digest('SHA-256', x); this.n++; «W0056 throw no;»
-        try { JSON.parse(x) } catch { this.n++; «W0056 throw no;» }
-        try { «W0056 throw no;» } finally { this.n++ }
-        this.n++; if (x) { keepChanges(); return } «W0056 throw no;»
-        ensure(x); this.n++
-        this.n++; keepChanges(); throw no
-        keepChanges(); this.n++; throw no
-        this.n++; await sleep(1); throw no
-        await this.#charge(); this.n++; throw no
-        if (x) this.n++; else throw no
-        if (x) { this.n++; return } throw no
-        switch (x) { case 1: this.n++; break; default: throw no }
-        try { this.n++; throw no } catch {}
-        try { this.n = JSON.parse(x) } catch { throw no }
-        try { await bank.charge() } catch { this.n++; throw no }
-        if (!this.seen.delete(x)) throw no
-        this.list ??= []; throw no
-        const copy = [...this.list]; copy.push(x); throw no
-        setTimeout(() => this.n++, 1); throw no
-        if (x) await this.go(x - 1); throw no";
-    let helpers = "async #note() { this.n = 1 } #charge() { return bank.charge() }";
-    check_workers(
-        &format!("actor(class extends Counting {{ async go(x) {{ CASE }} {helpers} }})"),
-        cases,
-    );
 }
 
 #[test]

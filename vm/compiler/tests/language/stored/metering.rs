@@ -272,9 +272,9 @@ fn indexes_change_no_key_and_a_reloaded_run_agrees_with_a_cached_one() {
             .zip(&cached.0)
             .for_each(|(old, new)| old.used = new.used);
         assert!(old == cached.0, "{name}");
-        // A retry leaves a flag.
+        // A retry and the script's own error each leave a flag.
         assert!(
-            old_snapshots == cached.1 || body.contains("retry"),
+            old_snapshots == cached.1 || body.contains("retry") || body.contains("check()"),
             "{name}"
         );
     }

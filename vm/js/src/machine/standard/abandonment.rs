@@ -32,6 +32,13 @@ impl Machine<'_> {
             node.set_flag(Flags::ABANDONED, true);
             node.set_flag(Flags::TIMED_OUT, is_timeout);
             self.state.has_abandoned = true;
+            // The runtime of steps then looks for the losers. That of a stored program lacks the property.
+            let runtime = crate::image::Intrinsic::Runtime.id();
+            let key = "hasTimerWon".into();
+            if is_timeout && self.node(runtime).properties.get(&key).is_some() {
+                let properties = &mut self.heap.nodes.get_mut(runtime).properties;
+                properties.insert(&key, true.into(), crate::image::Attributes::ALL);
+            }
         }
     }
 

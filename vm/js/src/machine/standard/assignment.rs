@@ -217,7 +217,9 @@ impl<'p> Machine<'p> {
         let Some((at, _)) = found.filter(|_| is_field) else {
             return false;
         };
+        self.state.assigned_field = Some(name);
         (self.node_mut(object).properties).set_at(at, Slot::from_inline(value));
+        self.state.assigned_field = None;
         true
     }
 

@@ -11,7 +11,7 @@ use crate::bytecode::standard::FileOrigin;
 use crate::data::value::{HeapId, Value};
 use crate::data::{Capture, Data, FunctionIndex};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Entries, Intrinsic, Slot};
+use crate::image::{Attributes, Class, Entries, Intrinsic, Key, Slot};
 use crate::machine::freeze::Purpose;
 
 /// The bytes that one instruction compares or encodes.
@@ -104,7 +104,7 @@ impl<'p> Machine<'p> {
 
     fn may_have_content(&self, id: HeapId) -> bool {
         let recorded = self.state.rare.as_ref().map(|rare| &rare.contents.by_node);
-        !id.is_marked()
+        (!id.is_marked() || self.node(id).class == Class::Closure)
             && (self.node(id).class == Class::Frozen
                 || self.is_constant(id)
                 || id.index() as usize >= self.heap.nodes.base().nodes.len()
@@ -141,7 +141,11 @@ impl<'p> Machine<'p> {
         let parts = if class == Class::Closure {
             let is_own =
                 (self.code.details(function)).is_some_and(|it| it.origin == FileOrigin::Script);
-            is_own.then(|| node.slots.iter().cloned().collect())
+            let captured = |slot: &Slot| match slot {
+                Slot::Variable(variable) => self.node(*variable).slot(0).clone(),
+                value => value.clone(),
+            };
+            is_own.then(|| node.slots.iter().map(captured).collect())
         } else {
             self.parts(id)
         };
@@ -210,8 +214,11 @@ impl<'p> Machine<'p> {
         if !is_built_in || !node.properties.iter().all(|it| is_data(it.attributes())) {
             return None;
         }
+        // Integer keys come first, in whichever order they were written.
+        let mut properties: Vec<_> = node.properties.iter().collect();
+        properties.sort_by_key(|it| Key::of_entry(&it.key).as_index().unwrap_or(u32::MAX));
         let entries = node.entries().into_iter().flat_map(Entries::iter);
-        let parts = (entries.chain(node.properties.iter()))
+        let parts = (entries.chain(properties))
             .flat_map(|entry| [&entry.key, &entry.value])
             .chain(node.slots.iter());
         Some(parts.cloned().collect())

@@ -11,7 +11,7 @@ use crate::data::{Data, ErrorKind, FunctionIndex};
 use crate::error::{CallSites, ScriptError, StackFrame, Trap};
 use crate::image::layout::{coroutine, promise};
 use crate::image::{
-    Attributes, Class, HeapNode, Intrinsic, Key, Slot, counted_view, data_property,
+    Attributes, Class, Flags, HeapNode, Intrinsic, Key, Slot, counted_view, data_property,
 };
 use crate::machine::errors::script_stack;
 use crate::text::Text;
@@ -94,6 +94,20 @@ impl<'p> Machine<'p> {
                 .flat_map(|promise| self.awaiting_sites(promise)),
         );
         self.set_stack(error, &sites);
+    }
+
+    /// Flags a new error if the script's own code has called its constructor.
+    pub(crate) fn note_author(&mut self, error: HeapId, constructor: &Value<'p>) {
+        if !self.semantics.stops_at_requests() {
+            return;
+        }
+        let class = self.function_index(constructor);
+        let above = self.running_functions().position(|it| Some(it) == class);
+        let author = self.running_functions().nth(above.map_or(0, |at| at + 1));
+        let details = author.and_then(|it| self.code.details(it));
+        if details.is_some_and(|it| it.origin == FileOrigin::Script) {
+            self.node_mut(error).set_flag(Flags::OWN_ERROR, true);
+        }
     }
 
     /// Sets the `stack` property of an error to the calls that await a promise.

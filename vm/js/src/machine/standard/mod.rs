@@ -81,6 +81,11 @@ pub struct State<'p> {
     pub events: Vec<Event>,
     /// Whether the script's own functions must not modify module objects, as in a command tree.
     pub(crate) protects_modules: bool,
+    /// Writes to the nodes below this index are examined: all with `protects_modules`, and otherwise those that are older
+    /// than the current scope, for as long as the host wants to know of them.
+    pub(crate) watched_below: u32,
+    /// The name of the private field that is being assigned, which the instruction does not tell.
+    pub assigned_field: Option<HeapId>,
     /// Whether frozen values are compared by content.
     pub compares_contents: bool,
     /// Whether a command tree is running in a program that has the runtime of workflows.
@@ -127,6 +132,8 @@ impl<'p> State<'p> {
             jobs: VecDeque::new(),
             events: Vec::new(),
             protects_modules: false,
+            watched_below: 0,
+            assigned_field: None,
             compares_contents: false,
             is_in_tree: false,
             parses_all_dates: false,
@@ -178,15 +185,24 @@ impl<'p> Machine<'p> {
     /// Returns a node for modification. The caller charges for any growth.
     #[inline(always)]
     pub fn node_mut(&mut self, id: HeapId) -> &mut HeapNode {
-        if self.state.protects_modules {
-            self.check_module_write(id);
+        if id.index() < self.state.watched_below {
+            self.examine_write(id);
         }
         self.heap.nodes.get_mut(id)
     }
 
+    #[inline(never)]
+    fn examine_write(&mut self, id: HeapId) {
+        let host = self.host;
+        if self.state.protects_modules {
+            self.check_module_write(id);
+        } else if !host.note_write(self, id) {
+            self.state.watched_below = 0;
+        }
+    }
+
     /// Records a write to a module object by the script's own code. Built-ins write to regular expressions and lazy
     /// functions when a script merely reads them.
-    #[cold]
     fn check_module_write(&mut self, id: HeapId) {
         let node = self.node(id);
         let is_shared = (id.index() as usize) < self.heap.nodes.base().nodes.len()

@@ -464,10 +464,19 @@ impl<'p> Machine<'p> {
 
     /// Runs code in a scope. Everything that it begins belongs to that scope.
     pub fn in_scope<T>(&mut self, scope: Option<HeapId>, run: impl FnOnce(&mut Self) -> T) -> T {
-        let outer = std::mem::replace(&mut self.state.scope, scope);
+        let outer = self.state.scope;
+        self.enter_scope(scope);
         let result = run(self);
-        self.state.scope = outer;
+        self.enter_scope(outer);
         result
+    }
+
+    #[inline]
+    fn enter_scope(&mut self, scope: Option<HeapId>) {
+        self.state.scope = scope;
+        if !self.state.protects_modules {
+            self.state.watched_below = scope.map_or(0, HeapId::index);
+        }
     }
 
     fn react(&mut self, id: HeapId, outcome: Result<Value<'p>, Value<'p>>) -> Result<(), Trap> {

@@ -23,12 +23,12 @@ fn fields_of(instance: &HeapNode) -> impl Iterator<Item = &Entry> {
 
 impl<'p> Scheduler<'_, 'p> {
     /// Returns the keys and the values of the instance's fields, including the private ones.
-    fn fields(&self) -> Vec<(Slot, Slot)> {
+    pub(super) fn fields(&self) -> Vec<(Slot, Slot)> {
         let all = fields_of(self.machine.node(self.changes.root));
         all.map(|it| (it.key.clone(), it.value.clone())).collect()
     }
 
-    fn field_name(&self, key: &Slot) -> Slot {
+    pub(super) fn field_name(&self, key: &Slot) -> Slot {
         match key.reference() {
             Some(private) => self.machine.node(private).slot(symbol::DESCRIPTION).clone(),
             None => key.clone(),

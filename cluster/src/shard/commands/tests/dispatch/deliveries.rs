@@ -8,7 +8,7 @@ use crate::record::TurnInput;
 
 const SCRIPT: &str = "import { call, step, workflow } from 'troupe';
 export const Send = workflow(({ to, timeout }) =>
-  step('send', () => call(to, { method: 'POST', url: 'http://mail/' }, { timeout }), { retry: { backoff: '1m' } }));";
+  step('send', () => call(to, { method: 'POST', url: 'http://mail/' }, { timeout }), { idempotent: true, retry: { backoff: '1m' } }));";
 const HOUR_MS: u64 = 3_600_000;
 
 /// Creates a shard that sends one request at a time to each service.

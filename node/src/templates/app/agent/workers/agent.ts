@@ -43,7 +43,6 @@ export const Agent = actor(class {
         const settled = this.entries.length;
         // A response that a crash or a lost connection interrupts is requested again. A refused request is not.
         const messages = await step("respond", () => this.#respond(settled), {
-          repeat: true,
           retry: { attempts: 5, backoff: "500ms", most: "10s" },
           otherwise: error => Promise.reject(error),
         });

@@ -8,7 +8,7 @@ import { Shop } from "../server/shop.ts";
 const Order = z.object({ order: z.string().describe("The order number") });
 
 // The AI SDK passes the error of a tool to the model. In a step of its own, a request has its own attempts, and outlasts an outage.
-const find = (order: string) => step("find", () => Shop.find(order), { repeat: true });
+const find = (order: string) => step("find", () => Shop.find(order));
 
 export const createTools = (askPerson: (question: string) => Promise<boolean>) => ({
   findOrder: tool({

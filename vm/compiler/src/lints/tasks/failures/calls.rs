@@ -3,7 +3,7 @@
 use oxc_ast::AstKind;
 use oxc_ast::ast::{CallExpression, Expression};
 
-use crate::lints::tasks::requests::{is_read, request};
+use crate::lints::tasks::requests::request;
 use crate::lints::tasks::script::{Script, method};
 
 /// The packages whose exports make requests without a client object.
@@ -13,10 +13,7 @@ const HTTP_PACKAGES: [&str; 4] = ["axios", "ky", "node-fetch", "ofetch"];
 pub(super) enum Receiver {
     Worker,
     Service,
-    /// An HTTP server. `is_write` is false if the method is unknown.
-    Server {
-        is_write: bool,
-    },
+    Server,
 }
 
 impl Receiver {
@@ -32,16 +29,13 @@ pub(super) fn receiver<'a>(
     if matches!(script.callee(call), Some("start" | "resultOf" | "spawn")) {
         return Some(Receiver::Worker);
     }
-    let Some(request) = request(script, call) else {
+    let Some(route) = request(script, call) else {
         return server_of_package(script, call);
     };
-    let route = &request.route;
     if route.is_one_way {
         None
     } else if route.name == "Http" {
-        Some(Receiver::Server {
-            is_write: request.has_effect,
-        })
+        Some(Receiver::Server)
     } else if route.is_service() && !route.name.contains('/') {
         Some(Receiver::Service)
     } else {
@@ -77,8 +71,7 @@ fn server_of_package<'a>(
         }
         other => package(script, other).is_some_and(|name| HTTP_PACKAGES.contains(&name)),
     };
-    let is_write = !is_read(name) && name != "retrieve";
-    (is_client && is_used_as_promise(script, call)).then_some(Receiver::Server { is_write })
+    (is_client && is_used_as_promise(script, call)).then_some(Receiver::Server)
 }
 
 fn is_used_as_promise(script: &Script<'_, '_, '_>, call: &CallExpression<'_>) -> bool {

@@ -2,7 +2,6 @@
 
 mod calls;
 mod late_catches;
-mod suspending_throws;
 
 use oxc_ast::ast::CallExpression;
 use vm::source::diagnostic::Diagnostic;
@@ -11,9 +10,7 @@ use super::script::Script;
 use calls::receiver;
 
 pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
-    let mut lints = suspending_throws::check(script);
-    lints.extend(late_catches::check(script));
-    lints
+    late_catches::check(script)
 }
 
 /// Returns whether a call waits for the answer to a request.

@@ -1,8 +1,6 @@
 //! Reports the methods of workflows and actors whose work can be lost.
 
-mod changes;
 mod classes;
-mod discarded;
 mod paths;
 mod unfinished;
 
@@ -18,7 +16,6 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
             continue;
         };
         let methods = methods(script, body);
-        lints.extend(discarded::check(script, &methods, handlers));
         if !worker.is_daemon {
             lints.extend(unfinished::check(script, &methods, handlers));
         }

@@ -432,7 +432,7 @@ fn is_immediate<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -
         _ => {
             matches!(script.callee(call), Some("emit" | "send" | "cancel"))
                 || request(script, call)
-                    .is_some_and(|it| it.route.is_one_way && !is_request(script, call))
+                    .is_some_and(|it| it.is_one_way && !is_request(script, call))
                 || method(call)
                     .is_some_and(|(object, _)| object.is_specific_member_access("crypto", "subtle"))
         }

@@ -68,7 +68,9 @@ pub(super) fn check<'a>(
         let wait = follow(script, methods, method, &analysis, Others::MayRun)?.first_wait?;
         (!is_tracked(script, method, run)).then_some((name, wait))
     })?;
-    let message = format!("`run` can return while `{name}` waits, which cuts that method off");
+    let message = format!(
+        "`run` can return while `{name}` waits, which cuts that method off if it needs over 30 seconds"
+    );
     let lint = Diagnostic::lint(codes::UNFINISHED_METHOD, exit.span.into(), message)
         .with_related(wait.into(), "the method waits here")
         .with_hint("make `await until(allMethodsFinished)` the last wait of `run`; \"troupe\" exports both functions");

@@ -86,6 +86,7 @@ fn construct<'p>(
         machine.insert(error, "cause", cause, Attributes::METHOD)?;
     }
     machine.capture_callers(error, new_target);
+    machine.note_author(error, new_target);
     // Capturing counts the memory of the stack without checking the limit.
     machine.charge(0).map(|()| error)
 }

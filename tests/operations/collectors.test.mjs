@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Exports traces with the settings that vendors document, to a mock that needs TLS and a client certificate.
 //
-//   tests/operations/collectors.mjs BINARY
+//   tests/operations/collectors.test.mjs BINARY
 //
 // Sources: https://docs.honeycomb.io/send-data/opentelemetry/ and https://langfuse.com/integrations/native/opentelemetry
 

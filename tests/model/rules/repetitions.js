@@ -1,0 +1,57 @@
+import { createHash } from "node:crypto";
+import { saga, sleep, step, workflow } from "troupe";
+import { bearer, get, post, soon } from "../client.js";
+
+const charge = () => step("charge", () => post("charges"));
+const deadline = () => sleep("5s").then(() => Promise.reject(new Error("late")));
+
+async function loop(work) {
+  for (;;) {
+    try {
+      return await work();
+    } catch {
+      await sleep("1s");
+    }
+  }
+}
+
+const LOOPS = {
+  bareRead: () => loop(() => charge().then(() => get("slow", soon()))),
+  racedRead: () => loop(() => charge().then(() => Promise.race([step("look", () => get("slow")), deadline()]))),
+  racedWrite: () => loop(() => charge().then(() => Promise.race([step("book", () => post("slow")), deadline()]))),
+  innerStep: () => step("all", () => loop(() => charge().then(() => get("slow", soon())))),
+};
+
+export const Loop = workflow(form => LOOPS[form]());
+
+export const Fallback = workflow(() => step("pay", async () => {
+  const first = fetch("https://forge.example/slow", { method: "POST" });
+  return (await Promise.race([first, sleep("5s")])) ?? post("charges");
+}));
+
+/** Each form changes older data before a request whose token expires. */
+export const Renewal = workflow(class {
+  cents = 500;
+  #cents = 500;
+  hash = createHash("sha256");
+  query = new URLSearchParams();
+  items = [1, 2].values();
+
+  async run(form) {
+    const changes = {
+      taken: () => [this.cents, (this.cents = 0)],
+      takenPrivately: () => [this.#cents, (this.#cents = 0)],
+      hash: () => this.hash.update("a"),
+      query: () => this.query.append("a", "1"),
+      iterator: () => this.items.next(),
+    };
+    await step("pay", async () => {
+      changes[form]();
+      await get("rates", bearer("a"));
+    });
+  }
+});
+
+export const Throttled = workflow(() => saga(() => step("charge", () => post("charges"), { undo: () => post("refunds") })));
+
+export const Mailing = workflow(() => step("all", () => void sleep(100).then(() => post("mails"))));

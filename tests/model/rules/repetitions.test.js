@@ -1,0 +1,35 @@
+// What a failure, a timeout or a cancellation must not repeat or lose.
+
+import { serve } from "../mocks.js";
+import { SILENT, effects, paths, run } from "../runs.js";
+import { Fallback, Loop, Mailing, Renewal, Throttled } from "./repetitions.js";
+
+test.each(["bareRead", "racedRead", "racedWrite", "innerStep"])("a loop stops before it charges again after a timeout: %s", async form => {
+  const { worker, requests } = await run(Loop, form, [200, SILENT], "1m");
+  expect([worker.error.code, effects(requests, "charges")]).toEqual(["E0364", 1]);
+});
+
+test("a function stops before it replaces a write that has lost a race", async () => {
+  const { worker, requests } = await run(Fallback, undefined, [SILENT], "1m");
+  expect([worker.error.code, paths(requests)]).toEqual(["E0364", ["slow"]]);
+});
+
+test.each(["taken", "takenPrivately", "hash", "query", "iterator"])("a function does not run again after this change: %s", async form => {
+  const { worker } = await run(Renewal, form, [503, 401]);
+  expect(worker.error.message).toContain("repeat its change at rules/repetitions.js");
+});
+
+test("a cancellation ends a step with an undo that has not acted", async () => {
+  const worker = new Throttled();
+  const requests = await serve(worker, () => 429);
+  await worker.advance("10s");
+  const before = requests.length;
+  await worker.cancel();
+  await worker.advance("1h");
+  expect([worker.status, requests.length]).toEqual(["cancelled", before]);
+});
+
+test("the end of a run waits for a sleep that a step has begun", async () => {
+  const { worker, requests } = await run(Mailing, undefined, []);
+  expect([worker.status, paths(requests)]).toEqual(["completed", ["mails"]]);
+});

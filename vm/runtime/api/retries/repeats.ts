@@ -1,0 +1,209 @@
+// Once a step has failed, stops a write with which the script's reaction may repeat an effect.
+//
+// A step has failed if it has thrown, was cancelled, or has lost a race against a timer. Without such a failure, the script
+// would make the same writes on a perfect network, so they are its author's.
+
+import { labelOf } from "../operator.ts";
+import type { Frame, Message, Outgoing, Step } from "../records.ts";
+import { scheduler } from "../tasks.ts";
+import { describeRequest } from "./identity.ts";
+import type { Request } from "./records.ts";
+import { hasSucceeded, isInDoubt } from "./states.ts";
+
+/** The most writes, routes and doubts that a frame remembers. */
+const REMEMBERED_MAX = 256;
+const NO_MESSAGE = {};
+const ADVICE = "if both are meant, use `--resend`, and give the step `repeat: true` for later runs";
+
+/** What a frame remembers of its writes. */
+export interface Writes {
+  /** The hashes of the latest writes that have succeeded. One that occurs twice is meant to be repeated. */
+  done: number[];
+  /** The route of each. */
+  routes: string[];
+  /** The first of the older writes to each route, unless it was repeated. A loop that begins again begins with one of them. */
+  first?: Map<string, number | undefined>;
+  /** The hashes that had occurred once when a step failed. */
+  suspects?: Set<number>;
+  /** The writes of the steps that have lost a race, and may still be running. */
+  late?: Request[];
+  /** The routes on which a step has failed. */
+  failedRoutes?: Set<string>;
+  /** The writes that failed steps have left in doubt. */
+  doubts?: Request[];
+}
+
+declare module "../records.ts" {
+  interface Frame {
+    written?: Writes;
+    /** Its running steps, and its requests outside steps. In a module's variable, their functions would block a deploy. */
+    running?: Map<Step, Request | undefined>;
+    /** The value of `timerWins` when it has last looked for losers. */
+    timerWins?: number;
+  }
+
+  interface Step {
+    /** The hashes under which its frame remembers its writes, if it may be undone or continued. */
+    remembered?: number[];
+  }
+}
+
+/** How often `runtime.hasTimerWon` has been found set. */
+let timerWins = 0;
+
+runtime.hasTimerWon = false;
+
+/** A write with a time or a random value equals no other, so its step's name and its route stand in for its contents. */
+function hashOfPlace({ name }: Step, kind: string): number {
+  return scheduler("hash", name, kind, "place");
+}
+
+/** Another step may well begin like one that has failed, for example with a login. */
+function hashInStep({ name }: Step, hash: number): number {
+  return scheduler("hash", name, hash);
+}
+
+export function hasLostRace({ promise }: Step): boolean {
+  return promise !== undefined && scheduler("fateOf", promise, undefined) === "timed out";
+}
+
+function writesOf(frame: Frame): Writes {
+  return (frame.written ??= { done: [], routes: [] });
+}
+
+/** Counts the losers of races as failed. They still run, so nothing else tells of them. */
+function noteLosers(frame: Frame): void {
+  if (runtime.hasTimerWon) timerWins++;
+  runtime.hasTimerWon = false;
+  frame.timerWins = timerWins;
+  const running = frame.running ?? new Map<Step, Request | undefined>();
+  for (const [step, alone] of running) {
+    if (!hasLostRace(step)) continue;
+    const requests = alone ? [alone] : (step.journal?.requests ?? []);
+    const writes = writesOf(frame);
+    const known = (writes.late ?? []).filter(it => it.step !== step && running.has(it.step));
+    writes.late = [...known, ...requests.filter(it => !it.isRead)].slice(-REMEMBERED_MAX);
+    noteFailedRoute(frame, requests.at(-1)?.kind ?? step.name);
+  }
+}
+
+/** Returns a write to the same route whose step still runs although it has lost a race. */
+export function lateWrite({ written, running }: Frame, step: Step | undefined, { kind }: Outgoing): Request | undefined {
+  return written?.late?.findLast(it => it.kind === kind && it.step !== step && running!.has(it.step) && hasLostRace(it.step));
+}
+
+export function followsFailure(frame: Frame): boolean {
+  if (runtime.hasTimerWon || (frame.timerWins ?? 0) !== timerWins) noteLosers(frame);
+  return frame.written?.failedRoutes !== undefined;
+}
+
+export function noteNewWrite(request: Request, { type, kind, message }: Outgoing): void {
+  const { url, base64, body } = (type === "http" ? message : NO_MESSAGE) as Message;
+  // Headers are left out, because a retry may have other keys and tokens.
+  request.hash = scheduler("hash", kind, url ?? message, base64 ?? body);
+}
+
+function dropOlderHalf(writes: Writes): void {
+  const first = (writes.first ??= new Map());
+  const routes = writes.routes.splice(0, REMEMBERED_MAX);
+  writes.done.splice(0, REMEMBERED_MAX).forEach((hash, at) => {
+    if (first.get(routes[at]) === hash) first.set(routes[at], undefined);
+    else if (!first.has(routes[at]) && first.size < REMEMBERED_MAX) first.set(routes[at], hash);
+  });
+}
+
+function remember(writes: Writes, request: Request, isPartOfFailure: boolean): void {
+  const { step, kind, draws } = request;
+  const isUnique = draws?.sources.some(source => !source.includes("@"));
+  const hash = isUnique ? hashOfPlace(step, kind) : isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!;
+  if (step.options.undo || step.caller.step || isPartOfFailure) (step.remembered ??= []).push(hash);
+  // An operator, or the option `repeat`, has let a suspect pass, so it is meant.
+  if (writes.suspects?.delete(hash)) {
+    writes.done.push(hash);
+    writes.routes.push(kind);
+  }
+  writes.done.push(hash);
+  if (writes.routes.push(kind) > 2 * REMEMBERED_MAX) dropOlderHalf(writes);
+}
+
+function noteSuspects(writes: Writes): void {
+  const counts = new Map<number | undefined, number>();
+  for (const hash of [...(writes.first?.values() ?? []), ...writes.done]) counts.set(hash, (counts.get(hash) ?? 0) + 1);
+  const singles = [...counts].flatMap(([hash, count]) => (hash !== undefined && count === 1 ? [hash] : []));
+  writes.suspects = new Set([...[...(writes.suspects ?? [])].slice(-REMEMBERED_MAX), ...singles]);
+}
+
+function noteFailure(writes: Writes, step: Step, requests: Request[]): void {
+  // A step with a fallback has said that the script goes on regardless.
+  const doubts = step.options.otherwise ? [] : requests.filter(it => isInDoubt(it) && !it.isForToken && it.hash !== undefined);
+  writes.doubts = [...(writes.doubts ?? []), ...doubts].slice(-REMEMBERED_MAX);
+  noteFailedRoute(step.caller.frame, requests.at(-1)?.kind ?? step.name);
+}
+
+/** A write between two failures of one route reacts to them, as a reminder does between two attempts to charge. */
+export function noteFailedRoute(frame: Frame, route: string): void {
+  const writes = writesOf(frame);
+  const routes = (writes.failedRoutes ??= new Set());
+  if (routes.has(route)) return;
+  if (routes.size >= REMEMBERED_MAX) routes.clear();
+  routes.add(route);
+  noteSuspects(writes);
+}
+
+/** Records a write of a step that has ended, or one outside steps. */
+export function noteWrite(request: Request, isDone: boolean, isPartOfFailure: boolean): void {
+  const { step } = request;
+  if (isDone && !step.isUndo && !request.isForToken && step.options.key === undefined) remember(writesOf(step.caller.frame), request, isPartOfFailure);
+}
+
+export function noteFailedStep(step: Step, requests: Request[]): void {
+  const writes = writesOf(step.caller.frame);
+  for (const request of requests) if (request.hash !== undefined) noteWrite(request, hasSucceeded(request), step.state === "running");
+  if (!step.isUndo) noteFailure(writes, step, requests);
+}
+
+function forget(writes: Writes, hash: number): void {
+  writes.routes = writes.routes.filter((_, at) => writes.done[at] !== hash);
+  writes.done = writes.done.filter(it => it !== hash);
+  writes.suspects?.delete(hash);
+  writes.first?.forEach((first, kind, all) => first === hash && all.delete(kind));
+}
+
+/** A step that continues has its own journal for what it has done, and one that was undone has done nothing. */
+export function forgetWrites(step: Step): void {
+  const writes = step.caller.frame.written;
+  if (!writes) return;
+  writes.doubts &&= writes.doubts.filter(it => it.step !== step);
+  step.remembered?.forEach(hash => forget(writes, hash));
+  step.remembered = undefined;
+  step.journal?.steps?.forEach(inner => inner.state !== "completed" && inner.caller && forgetWrites(inner));
+}
+
+/** Removes and returns a write of a failed step that the script takes for one without an effect. */
+function takeDoubt({ written }: Frame, isMeant: (doubt: Request) => boolean): Request | undefined {
+  const at = written?.doubts?.findIndex(it => (isInDoubt(it) || hasSucceeded(it)) && isMeant(it)) ?? -1;
+  return at < 0 ? undefined : written!.doubts!.splice(at, 1)[0];
+}
+
+/** Lets a new write continue an equal one in doubt, with the same key. Returns false if there is none. */
+export function continueDoubt(request: Request): boolean {
+  const { options, caller } = request.step;
+  const isEqual = (it: Request): boolean => it.state.is !== "open" && it.hash === request.hash;
+  const earlier = options.repeat || options.key !== undefined ? undefined : takeDoubt(caller.frame, isEqual);
+  if (!earlier) return false;
+  const { key, firstKey, state, isReported, hasConsent } = earlier;
+  Object.assign(request, { key, firstKey, state, isReported, hasConsent });
+  return true;
+}
+
+/** Returns why an operator must decide about a new write. `late` is the result of `lateWrite` before it was added. */
+export function repetitionRisk({ step, kind, hash }: Request, late: Request | undefined): string | undefined {
+  const { options, caller: { frame } } = step;
+  if (step.isUndo || options.repeat || options.key !== undefined || !frame.written) return undefined;
+  const { suspects } = frame.written;
+  if (suspects && [hash!, hashInStep(step, hash!), hashOfPlace(step, kind)].some(it => suspects.has(it))) {
+    return `which has succeeded before a step failed (${ADVICE})`;
+  }
+  const doubt = takeDoubt(frame, it => it.kind === kind) ?? late;
+  return doubt && `although ${labelOf(doubt.step)} may have performed ${describeRequest(doubt)} (${ADVICE})`;
+}

@@ -1,0 +1,167 @@
+//! Records whether the function of a step has changed data that is older than its try, because another try would change it again.
+//!
+//! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. Only the script's own code
+//! counts: a package's client or queue is made to be used again. Nothing here is charged, because stored programs run it too.
+
+use super::methods::{keep_original, originals_of};
+use super::tries::property;
+use super::writes::{Write, frames_of_built_in, is_data, is_own, method_of, scopes_from};
+use crate::program::Program;
+use js::data::value::HeapId;
+use js::image::layout::{scope, symbol};
+use js::image::{Attributes, Class, HeapNode, Slot};
+use js::machine::Machine;
+
+/// The property of a try that holds the place of its first change, and is `null` until then.
+const CHANGED_AT: &str = "changedAt";
+/// The property of a try that lists the nodes and keys which it has reset.
+const RESET: &str = "reset";
+/// The property of a try that gets its `StepWrites`, in a method that may become a dead letter.
+const WRITES: &str = "writes";
+/// The number of slots that a try can make its own.
+const RESETS_MAX: usize = 16;
+
+/// A running step's record of one execution of its function.
+#[derive(Clone, Copy)]
+struct Try {
+    scope: HeapId,
+    record: HeapId,
+}
+
+/// Notes that the running code is about to modify a node. Returns false if its further writes are of no interest.
+pub(super) fn note_write(
+    machine: &mut Machine<'_>,
+    program: &Program,
+    instance: HeapId,
+    target: HeapId,
+) -> bool {
+    let Some(innermost) = tries_from(machine, machine.state.scope).next() else {
+        return note_write_outside_steps(machine, program, target);
+    };
+    let function = machine.running_functions().nth(frames_of_built_in(machine));
+    if !function.is_some_and(|it| is_own(machine, it)) || !is_data(machine.node(target)) {
+        return true;
+    }
+    let writes = property(machine, innermost.record, WRITES).and_then(Slot::as_node);
+    let unchanged = tries_from(machine, Some(innermost.scope))
+        .filter(|it| property(machine, it.record, CHANGED_AT) == Some(&Slot::Null));
+    let unchanged: Vec<Try> = unchanged.collect();
+    let is_watched = writes.is_some() || !unchanged.is_empty();
+    if !is_watched || target.index() > innermost.scope.index() {
+        return is_watched;
+    }
+    let Some(write) = Write::of(machine, target) else {
+        return true;
+    };
+    if let Some(writes) = writes {
+        describe_write(machine, writes, &write, instance);
+    }
+    for each in unchanged {
+        let is_change = match &write.key {
+            // Another try of this step gets the inner step's result, but makes the changed data anew.
+            _ if each.record != innermost.record => target.index() > each.scope.index(),
+            Some(key) if write.is_reset => {
+                add_reset(machine, each.record, target, key);
+                false
+            }
+            Some(key) => !write.is_literal && !has_reset(machine, each.record, target, key),
+            None => true,
+        };
+        if is_change {
+            set(machine, each.record, CHANGED_AT, write.place(program));
+        }
+    }
+    true
+}
+
+/// Only the retry of a dead letter watches these.
+fn note_write_outside_steps(machine: &mut Machine<'_>, program: &Program, target: HeapId) -> bool {
+    let task = scopes_from(machine, machine.state.scope)
+        .find_map(|id| machine.node(id).slot(scope::TASK).as_node());
+    let Some(originals) = task.and_then(|task| originals_of(machine, task)) else {
+        return false;
+    };
+    let method = method_of(machine, machine.state.scope);
+    if method.is_some_and(|it| target.index() < it.index())
+        && is_data(machine.node(target))
+        && let Some(write) = Write::of(machine, target)
+    {
+        keep_original(machine, program, originals, &write);
+    }
+    true
+}
+
+/// Records what the retry of a dead letter must know about a completed step.
+fn describe_write(machine: &mut Machine<'_>, writes: HeapId, write: &Write, instance: HeapId) {
+    let method = method_of(machine, machine.state.scope);
+    if method.is_some_and(|it| write.target.index() < it.index()) {
+        set(machine, writes, "hasChangedState", true.into());
+        if write.target != instance || write.key.is_none() {
+            set(machine, writes, "hasChangedObjects", true.into());
+        }
+    } else if machine.node(write.target).class != Class::Variable {
+        set(machine, writes, "hasChangedLocals", true.into());
+    }
+    let name = match &write.key {
+        Some(Slot::Symbol(private)) => machine.node(*private).slot(symbol::DESCRIPTION).as_text(),
+        key => key.as_ref().and_then(Slot::as_text),
+    };
+    let keys = property(machine, writes, "keys").and_then(Slot::as_node);
+    if let (Some(keys), Some(name)) = (keys, name.map(|it| it.to_string_lossy()))
+        && property(machine, keys, &name) != Some(&Slot::Boolean(true))
+    {
+        set(machine, keys, &name, write.is_update.into());
+    }
+}
+
+/// Iterates over the tries around a scope, innermost first. Those of earlier releases record no changes.
+fn tries_from<'m>(
+    machine: &'m Machine<'_>,
+    first: Option<HeapId>,
+) -> impl Iterator<Item = Try> + 'm {
+    scopes_from(machine, first).filter_map(|id| {
+        let task = machine.node(id).slot(scope::TASK).as_node()?;
+        let record = property(machine, task, "attempt")?.as_node()?;
+        // A saga or an item of `forEach` inside a step has the same record, in a younger scope.
+        let is_its_scope = property(machine, record, "scope")?.as_node() == Some(id);
+        property(machine, record, CHANGED_AT).filter(|_| is_its_scope)?;
+        Some(Try { scope: id, record })
+    })
+}
+
+fn resets<'m>(machine: &'m Machine<'_>, record: HeapId) -> Vec<&'m Slot> {
+    let list = property(machine, record, RESET).and_then(Slot::as_node);
+    list.map_or(Vec::new(), |list| machine.node(list).slots.iter().collect())
+}
+
+fn has_reset(machine: &Machine<'_>, record: HeapId, target: HeapId, key: &Slot) -> bool {
+    let resets = resets(machine, record);
+    resets
+        .chunks_exact(2)
+        .any(|it| it[0].reference() == Some(target) && it[1] == key)
+}
+
+fn add_reset(machine: &mut Machine<'_>, record: HeapId, target: HeapId, key: &Slot) {
+    let mut slots: Vec<Slot> = resets(machine, record).into_iter().cloned().collect();
+    if slots.len() >= 2 * RESETS_MAX || has_reset(machine, record, target, key) {
+        return;
+    }
+    let is_variable = machine.node(target).class == Class::Variable;
+    slots.push(if is_variable {
+        Slot::Variable(target)
+    } else {
+        Slot::Node(target)
+    });
+    slots.push(key.clone());
+    let list = machine
+        .heap
+        .nodes
+        .add(HeapNode::internal(Class::Record, slots), false);
+    set(machine, record, RESET, Slot::Node(list));
+}
+
+/// Bypasses `Machine::node_mut`, which has called this module.
+fn set(machine: &mut Machine<'_>, record: HeapId, name: &str, value: Slot) {
+    let properties = &mut machine.heap.nodes.get_mut(record).properties;
+    properties.insert(&name.into(), value, Attributes::ALL);
+}
