@@ -32,7 +32,7 @@ pub struct ResumeArguments {
     /// Give the step this reply or JSON response body, because its request has been performed
     #[arg(long, value_name = "JSON", group = "decision")]
     pub answer: Option<String>,
-    /// Make the request count as refused, because it has had no effect and is no longer wanted
+    /// Make the request count as refused, because it has had no effect and is no longer wanted; `fetch` gets status 400
     #[arg(long, value_name = "REASON", group = "decision")]
     pub fail: Option<String>,
 }

@@ -76,6 +76,9 @@ function earlierRefusal(error: unknown, frame: Frame | undefined): Escape | unde
 }
 
 function recordedEscape(error: unknown, frame: Frame | undefined): Escape | undefined {
+  // `Promise.any` has failed for certain only if each alternative has.
+  const guess = error instanceof AggregateError && error.errors.map(it => recordedEscape(it, frame)).find(it => it?.isGuess);
+  if (guess) return guess;
   let found = frame?.escape && frame.escape[0] === error ? frame.escape[1] : undefined;
   isCausedBy(error, cause => (found ??= (cause as { [ESCAPE]?: Escape })[ESCAPE]) !== undefined);
   return found;

@@ -3,22 +3,22 @@
 import { describeCall, describeHttp } from "./contents.ts";
 import { unfinished } from "./ends.ts";
 import type { Call } from "./ends.ts";
-import { isCancellation, locate, mark, misuse, rememberCalledBug, restoreClass } from "./errors.ts";
-import { resumes, takeRevival } from "./operator.ts";
+import { FinalError, isCancellation, locate, mark, misuse, rememberCalledBug, restoreClass } from "./errors.ts";
+import { commitDecision, requireDecision, resumes, takeRevival } from "./operator.ts";
 import { readKey, readOptions } from "./options.ts";
 import type { Options } from "./options.ts";
 import { progressOf } from "./progress/record.ts";
 import { requestOnce } from "./progress/requests.ts";
 import { isEmittedBefore } from "./progress/retries.ts";
 import { noteReply, watchRaces } from "./races.ts";
-import type { CallOptions, Message, Outgoing, Task } from "./records.ts";
-import { hasUndos, isLibraryKey, request } from "./retries/index.ts";
+import type { CallOptions, Message, Outgoing, Step, Task } from "./records.ts";
+import { hasUndos, isLibraryKey, noteCommand, noteFailedRoute, repeatsCommand, request } from "./retries/index.ts";
 import { withOwnSecrets } from "./secrets.ts";
 import { currentTask, existingTask, nextRequestId, scheduler } from "./tasks.ts";
 
 type Native = (...all: unknown[]) => Promise<unknown>;
 /** A reply has the facts of its call, because stored runs wait in `callWorker` without variables for them. */
-type Sent = { resumes?: number; work?: Call };
+type Sent = { resumes?: number; work?: Call; message?: unknown };
 
 const api = runtime.api as unknown as Record<string, Native>;
 const { call: nativeCall, send: nativeSend, spawn: nativeSpawn, cancel: nativeCancel } = api;
@@ -34,6 +34,7 @@ async function callWorker(caller: Task, kind: string, send: (options: object) =>
     unfinished?.delete((reply as Sent).work!);
     takeRevival();
     noteReply(caller.frame);
+    if (result === undefined && "message" in reply) noteCommand(caller.frame, kind, (reply as Sent).message);
     return result;
   } catch (error) {
     unfinished?.delete((reply as Sent).work!);
@@ -41,6 +42,7 @@ async function callWorker(caller: Task, kind: string, send: (options: object) =>
     // One resume covers all the replies that the run has held.
     const isHeld = (reply as Sent).resumes !== resumes && scheduler("calledBug", error) === "rolled back";
     if (takeRevival() || isHeld) return callWorker(caller, kind, send);
+    noteFailedRoute(caller.frame, kind);
     locate(error);
     rememberCalledBug(error);
     scheduler("suspendIfUncaught", error);
@@ -49,11 +51,24 @@ async function callWorker(caller: Task, kind: string, send: (options: object) =>
   }
 }
 
+async function confirmCall(kind: string, call: () => Promise<unknown>): Promise<unknown> {
+  const advice = "if both are meant, use `--resend`, and make the call in a step with `repeat: true` for later runs";
+  const decision = await requireDecision({ name: "" } as Step, "E0364", `calls ${kind}, which has succeeded before a step failed (${advice})`);
+  await commitDecision();
+  if (decision.action === "fail") throw new FinalError(decision.message);
+  return decision.action === "answer" ? decision.value : await call();
+}
+
+function callOutsideSteps(caller: Task, kind: string, message: unknown, send: (options: object) => Promise<unknown>): Promise<unknown> {
+  const call = (): Promise<unknown> => callWorker(caller, kind, options => Object.assign(send(options), { message }));
+  return watchRaces(caller.frame, kind, message, repeatsCommand(caller.frame, kind, message) ? confirmCall(kind, call) : call());
+}
+
 function performRequest(caller: Task, outgoing: Outgoing): Promise<unknown> {
   if (caller.step || outgoing.type !== "worker") return request(caller, outgoing);
   const { kind, message, send, options } = outgoing;
   if (options.isOneWay) return send(message, { key: nextRequestId(caller.names, kind) });
-  return watchRaces(caller.frame, kind, message, callWorker(caller, kind, all => send(message, { ...all, timeout: options.timeout })));
+  return callOutsideSteps(caller, kind, message, all => send(message, { ...all, timeout: options.timeout }));
 }
 
 function dispatch(type: "service" | "worker", kind: string, message: unknown, given: CallOptions, send: Outgoing["send"]): Promise<unknown> {
@@ -62,7 +77,7 @@ function dispatch(type: "service" | "worker", kind: string, message: unknown, gi
   if (caller.step || type === "service") return request(caller, describeCall(type, kind, message, given, send));
   // Stored runs hold the closure below, which a migration finds by this function's name.
   const { timeout } = given;
-  return watchRaces(caller.frame, kind, message, callWorker(caller, kind, options => send(message, { ...options, timeout })));
+  return callOutsideSteps(caller, kind, message, options => send(message, { ...options, timeout }));
 }
 
 function callHttp(to: Address, message: Message, options: CallOptions & { key?: unknown; retry?: object; otherwise?: unknown } = {}): Promise<unknown> {

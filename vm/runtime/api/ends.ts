@@ -125,11 +125,17 @@ async function awaitUnfinished(own: Frame | undefined): Promise<void> {
 }
 
 /** Keeps the run open while such work can finish. Its outcome is already fixed, and it takes no further message. */
-export function finishWork(): void {
+function finishWork(): void {
   if (!unfinished?.size && nextTimer(Date.now()) === Infinity) return reportUnhandled();
   const own = existingTask()?.frame;
   runtime.isFinishing = true;
   runtime.runIn(undefined as never, () => awaitUnfinished(own)).catch(() => {});
+}
+
+/** Like `finishRun`, for the error of `run`. */
+export async function failRun(error: unknown): Promise<never> {
+  await finishRun(undefined);
+  throw error;
 }
 
 /** Returns the result of `run` once all other code waits, because an async function may be about to begin a step. */

@@ -25,6 +25,11 @@ function hasLostRace({ isUnseen, result }: WorkerCall): boolean {
   return isUnseen ?? scheduler("fateOf", result, undefined) === "timed out";
 }
 
+/** Returns the latest call if a timer has won the race against it. */
+export function lostCall({ workerCall }: Frame): WorkerCall | undefined {
+  return workerCall && hasLostRace(workerCall) ? workerCall : undefined;
+}
+
 /** Returns `result`. */
 export function watchRaces(frame: Frame, kind: string, message: unknown, result: Promise<unknown>): Promise<unknown> {
   const earlier = frame.workerCall;

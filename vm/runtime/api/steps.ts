@@ -45,18 +45,27 @@ function perform(step: Step): Promise<unknown> {
   if (step.state !== "new") {
     earnTurn();
     if (step.fallback) return Promise.resolve(step.fallback[0]);
-    if (step.state === "completed") return Promise.resolve(copyOf(step.value));
+    if (step.state === "completed") return Promise.resolve(copyResult(step, step.value));
     if (step.state === "refused") return Promise.reject(step.value);
   }
   if (caller.frame.progress) beginStep(caller.frame.progress, step);
   const work = options.undo && !caller.step ? executeWhole(step) : execute(step);
   const promise = options.otherwise || options.retry?.isLimited ? withFallback(step, work) : work;
   // The script may change a result that an enclosing step or an undo needs later.
-  return caller.step || options.undo ? handOut(promise) : promise;
+  return caller.step || options.undo ? handOut(promise, step) : promise;
 }
 
-async function handOut(promise: Promise<unknown>): Promise<unknown> {
-  return copyOf(await promise);
+/** An object that is older than the step has other owners, such as a field, which must see the script's changes. */
+function copyResult(step: Step, value: unknown): unknown {
+  return scheduler("isOlder", value, step) ? value : copyOf(value);
+}
+
+/** The script gets the original, because the function may also have stored it. */
+async function handOut(promise: Promise<unknown>, step: Step): Promise<unknown> {
+  const value = await promise;
+  if (step.value === value) step.value = copyResult(step, value);
+  if (step.fallback) step.fallback = [copyResult(step, value)];
+  return value;
 }
 
 async function performKeyed(caller: Task, fresh: Step): Promise<unknown> {

@@ -1,7 +1,7 @@
 // `workflow` and `actor`, and the functions through which the scheduler enters their code.
 
 import { isDisputed, isGuess, needsFix, stop } from "./answers.ts";
-import { beginRun, finishRun, finishWork, noteFailedMethod } from "./ends.ts";
+import { beginRun, failRun, finishRun, noteFailedMethod } from "./ends.ts";
 import { isBug, isCalledBug, isCancellation, misuse } from "./errors.ts";
 import { takeFormerMethods } from "./formerly.ts";
 import { readOptions, requireFunction, requireOption } from "./options.ts";
@@ -104,7 +104,7 @@ async function runWorkflow(method: Body, receiver: unknown, input: unknown, { sc
   } catch (error) {
     const task = existingTask();
     if ((needsFix(error, task) || isUndecided(error, task, isChild())) && stop(error, task)) return never();
-    if (!isCancellation(error)) finishWork();
+    if (!isCancellation(error)) return failRun(error);
     throw error;
   }
 }

@@ -28,6 +28,10 @@ export const Till = actor(class {
       this.total += 10;
     }
   }
+  async afterRefusal() { await pay("never").catch(() => {}); this.total += 5; await pay("last"); }
+  async beside() { await Promise.all([pay("a").then(() => { this.total += 5; }), pay("last")]); }
+  async beforeRefusal() { await step("pay", () => { this.total += 5; return bank.pay("last"); }); }
+  async reading() { for (const id of [1, 2]) await step("count", () => { this.total += 5; }); await pay("last"); }
   async overwriting() {
     this.order.status = "paying";
     await step("pay", async () => { await bank.pay("a"); this.order.status = "paid"; });
@@ -90,6 +94,8 @@ fn a_retry_stops_at_a_second_change_and_can_undo_it() {
         ("appending", "`note`", "0//0/new/1/a/0"),
         ("inModule", "data of a module by 1", "0//0/new/1//1"),
         ("between", "`total` by 20", "30//0/new/1//0"),
+        ("afterRefusal", "`total` by 5", "5//0/new/1//0"),
+        ("beside", "`total` by 5", "5//0/new/1//0"),
         ("hidden", "`#secret` by 5", "5//0/new/1//0"),
         ("helping", "`note`", "0//0/new/1/1a1a/0"),
         ("overwriting", "`order`", "0//0/paid/1//0"),
@@ -166,6 +172,16 @@ fn the_failed_step_keeps_only_its_changes_after_the_refused_write() {
     shop.resume("Till/toppingUp", Some(json!({ "action": "resend" })));
     assert_eq!(shop.performed(), "last");
     assert_eq!(show(&mut shop, "Till/toppingUp"), "5//0/new/1//0");
+}
+
+#[test]
+fn a_retry_does_not_repeat_the_changes_of_a_step_without_an_effect_unasked() {
+    let mut shop = Shop::new(Rules::Current, SCRIPT);
+    for method in ["beforeRefusal", "reading"] {
+        shop.fail(method);
+        assert_eq!(shop.fix_and_retry(), "", "{method}");
+        assert_eq!(shop.status(&format!("Till/{method}")), "suspended E0364");
+    }
 }
 
 #[test]

@@ -38,7 +38,7 @@ impl ExternalServices for Bank {
     fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
         let message: Value = serde_json::from_str(&request.body.data().unwrap().to_json()).unwrap();
         let name = message["args"][0].as_str().unwrap();
-        if self.refused.contains(&name) {
+        if self.refused.contains(&name) || name == "never" {
             return Some(RequestEvent::Error(ServiceError {
                 status: Some(402),
                 ..ServiceError::new("E-service-error", "declined", false)

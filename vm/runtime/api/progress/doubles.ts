@@ -6,7 +6,7 @@ import { commitDecision, requireDecision } from "../operator.ts";
 import type { Step } from "../records.ts";
 import { isInThisTurn, scheduler } from "../tasks.ts";
 import { fieldsByName, hasChangedSinceFailure } from "./changes.ts";
-import type { Change, MethodProgress, Retry } from "./records.ts";
+import type { Change, Entry, MethodProgress, MethodRecord, Retry } from "./records.ts";
 
 /** The VM keeps one more than this, and then stops. */
 const ORIGINALS_MAX = 256;
@@ -37,6 +37,11 @@ export function watchChanges(retry: Retry): void {
   if (retry.originals) return;
   retry.originals = [];
   retry.repeatedOriginals = 0;
+}
+
+/** Work that ends as it did before, such as a lookup whose 404 the method catches, is followed by the same code too. */
+export function watchIfRepeated({ retry }: MethodProgress, { state, earlierState }: Entry): void {
+  if (retry && state === earlierState) watchChanges(retry);
 }
 
 /** Ends such a part. */
@@ -91,11 +96,18 @@ function noteAmounts({ record, retry, initialFields }: MethodProgress): void {
   });
 }
 
+/** The code after one of several concurrent steps may have run in any turn before the failure. */
+function endsConcurrently({ entries }: MethodRecord): boolean {
+  const outer = [...entries.values()].filter(it => !it.isInner);
+  const lastStart = outer.reduce((last, it) => Math.max(last, it.start), 0);
+  return outer.some(it => it.start < lastStart && it.end > lastStart);
+}
+
 /** Records what a failing method has changed. A retry that has made no progress has used none of its doubles, and so takes them back. */
 export function noteChangesAtFailure(progress: MethodProgress): void {
   const { record, retry, lastEntryAt } = progress;
   // Only the changes of this turn are known.
-  const isKnown = lastEntryAt === undefined ? scheduler("initialFields") !== undefined : isInThisTurn(lastEntryAt);
+  const isKnown = lastEntryAt === undefined ? scheduler("initialFields") !== undefined : isInThisTurn(lastEntryAt) && !endsConcurrently(record);
   if (retry) findDoubles(progress);
   if (retry?.doubles) undoDoubles(retry);
   record.lateFields &&= isKnown ? [...new Set([...record.lateFields, ...scheduler("changedFields")])] : undefined;

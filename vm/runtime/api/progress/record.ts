@@ -31,7 +31,7 @@ export function nextId(progress: MethodProgress, { names }: Task, kind: string):
 }
 
 /** Returns `undefined` if the record is full. */
-export function beginEntry({ record, hasFailed }: MethodProgress, id: string, label: string): Entry | undefined {
+export function beginEntry({ record, retry, hasFailed }: MethodProgress, id: string, label: string): Entry | undefined {
   if (hasFailed) scheduler("report", "ambiguous", label, "it began after its method had failed, so a retry of the dead letter repeats it");
   const earlier = record.entries.get(id);
   if (!earlier && (record.fullSince !== undefined || record.bytes > 2 * BYTES_MAX)) {
@@ -40,6 +40,7 @@ export function beginEntry({ record, hasFailed }: MethodProgress, id: string, la
   }
   const since = earlier?.hasEffect ? earlier.since : Date.now();
   const entry: Entry = { label, state: "open", hasEffect: true, start: ++record.positions, end: Infinity, since, bytes: 0 };
+  if (retry && earlier && earlier.start <= retry.earlierEnd && !earlier.isCause) entry.earlierState = earlier.state;
   record.bytes += earlier ? -earlier.bytes : BYTES_PER_ENTRY + id.length + label.length;
   record.entries.set(id, entry);
   return entry;

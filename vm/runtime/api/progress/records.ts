@@ -1,5 +1,6 @@
 // The records of what a method without a caller has done, and of the retry of its dead letter.
 
+import type { StepWrites } from "../retries/records.ts";
 import type { Progress } from "../retries/storage.ts";
 
 declare module "../records.ts" {
@@ -56,6 +57,10 @@ export interface Entry {
   bytes: number;
   /** Whether the method has failed with its error. */
   isCause?: boolean;
+  /** How it had ended in the previous execution, if the method had gone on from it. */
+  earlierState?: Entry["state"];
+  /** What it has changed, if it is a step without an effect. */
+  change?: StepWrites["change"];
   /** Whether it is a step inside another. */
   isInner?: boolean;
   /** Whether it is a step that has fetched an access token. */

@@ -7,7 +7,7 @@ import { KEY_LIFETIME } from "../options.ts";
 import type { Message, Outgoing, Task } from "../records.ts";
 import { isServiceRefusal, meaningOf } from "../statuses.ts";
 import { nextRequestId, scheduler, sleepUntil } from "../tasks.ts";
-import { askAboutDoubles, findDoubles, watchChanges } from "./doubles.ts";
+import { askAboutDoubles, findDoubles, watchChanges, watchIfRepeated } from "./doubles.ts";
 import { beginEntry, endEntry, keepData, nextId, noteError, progressOf } from "./record.ts";
 import type { Entry, MethodProgress } from "./records.ts";
 import { NO_STEP, PASSED_OVER, askToRepeat, isPassedOver, isReversed, mayBeReversed, reach, replacedBy } from "./retries.ts";
@@ -54,6 +54,7 @@ function performRecorded({ progress, caller, outgoing, id, contents, perform }: 
     if (progress.retry?.originals) findDoubles(progress);
     const state = stateAfter(outgoing, value, isThrown, isResent);
     endEntry(progress, entry, state, state !== "failed");
+    if (state === "failed") watchIfRepeated(progress, entry);
     if (isThrown) noteError(value, id);
     // The answer that ends a stream has no body.
     const isWhole = outgoing.type !== "http" || ((value as Message)?.body ?? (value as Message)?.base64) !== undefined;

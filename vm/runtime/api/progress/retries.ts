@@ -45,7 +45,7 @@ export function beginRetry(progress: MethodProgress, method: string): void {
 }
 
 /** Returns the entry of an earlier execution, unless this one has replaced it. */
-function earlierEntry({ record, retry }: MethodProgress, id: string): Entry | undefined {
+export function earlierEntry({ record, retry }: MethodProgress, id: string): Entry | undefined {
   const entry = record.entries.get(id);
   return entry && retry && entry.start <= retry.earlierEnd ? entry : undefined;
 }

@@ -5,13 +5,14 @@ import { labelOf, resumes } from "../operator.ts";
 import { KEY_LIFETIME, option } from "../options.ts";
 import type { Step } from "../records.ts";
 import { mayHaveActed } from "../retries/effects.ts";
+import { newJournal } from "../retries/journal.ts";
 import { progressOf } from "../retries/storage.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
 import { changesSince, differencesFor, endRepetition, restoreChanges, surroundingsOf } from "./changes.ts";
-import { askAboutDoubles, findDoubles } from "./doubles.ts";
+import { askAboutDoubles, findDoubles, watchIfRepeated } from "./doubles.ts";
 import { beginEntry, endEntry, keepData, noteError } from "./record.ts";
 import type { Changes, Entry, MethodProgress, Retry } from "./records.ts";
-import { PASSED_OVER, askToRepeat, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
+import { PASSED_OVER, askToRepeat, earlierEntry, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
 
 const ASSIGNED_KEYS_MAX = 64;
 
@@ -20,7 +21,17 @@ function isInLoop({ name, options, caller: { names, step } }: Step): boolean {
   return options.repeat === true || names.batch !== undefined || (names.counts?.get(name) ?? 0) > 1 || (step !== undefined && isInLoop(step));
 }
 
+/** A step without an effect keeps no journal, but its changes remain, so it must not simply run again. */
+function restoreChange({ retry }: MethodProgress, step: Step, { change }: Entry): void {
+  if (!change) return;
+  (step.journal ?? (step.storedJournal ??= newJournal(step))).changedAt = change.at;
+  if (change.precedesWrite) step.partialRetry = retry;
+}
+
 export function beginStep(progress: MethodProgress, step: Step): void {
+  const earlier = earlierEntry(progress, step.id);
+  const mayBeSameItem = earlier?.state === "completed" && !earlier.hasToken && !step.repetition && isInLoop(step);
+  if (earlier && (earlier.state !== "completed" || mayBeSameItem)) restoreChange(progress, step, earlier);
   const entry = beginEntry(progress, step.id, labelOf(step));
   if (!entry) return;
   entry.generation = step.generation;
@@ -115,6 +126,8 @@ export function recordStep(progress: MethodProgress, step: Step): void {
   const isLogin = step.hasToken === true && journal?.requests.length === 1;
   endEntry(progress, entry, isCompleted ? "completed" : "failed", !isLogin && mayHaveActed(step));
   if (step.hasToken) entry.hasToken = true;
+  if (!entry.hasEffect && step.writes?.change) entry.change = step.writes.change;
+  if (!step.caller.step && !step.wasCompleted) watchIfRepeated(progress, entry);
   const changes = takeChanges(progress, step);
   if (step.state === "refused") noteError(step.value, step.id);
   if (journal && step.options.key === undefined) keepOutcome(progress, entry, step, changes);

@@ -74,6 +74,8 @@ export interface StepWrites {
   hasChangedObjects?: true;
   /** Whether it has changed an object that its method has made or was given. */
   hasChangedLocals?: true;
+  /** Where it has first changed older data in a way that must not be repeated, and whether its last request is a write. */
+  change?: { at: string; precedesWrite: boolean };
   /** The properties that it has assigned, and for each whether it has computed the value from the earlier one. */
   keys: Record<string, boolean>;
 }
@@ -91,6 +93,8 @@ export interface Try {
   isAbandoned: boolean;
   /** Where it has first changed older data. While this is `null`, `vm/src/tasks/turn/changes.rs` watches for that. */
   changedAt?: string | null;
+  /** Where it has last assigned a literal to older data. The VM sets it. */
+  assignedAt?: string;
   writes?: StepWrites;
   /** Ends the wait for the function. */
   end?: (ending: Ending) => void;

@@ -4,9 +4,10 @@
 // would make the same writes on a perfect network, so they are its author's.
 
 import { labelOf } from "../operator.ts";
+import { lostCall } from "../races.ts";
 import type { Frame, Message, Outgoing, Step } from "../records.ts";
 import { scheduler } from "../tasks.ts";
-import { describeRequest } from "./identity.ts";
+import { describeRequest, identityOf } from "./identity.ts";
 import type { Request } from "./records.ts";
 import { hasSucceeded, isInDoubt } from "./states.ts";
 
@@ -76,6 +77,8 @@ function noteLosers(frame: Frame): void {
   if (runtime.hasTimerWon) timerWins++;
   runtime.hasTimerWon = false;
   frame.timerWins = timerWins;
+  const call = lostCall(frame);
+  if (call) noteFailedRoute(frame, call.kind);
   const running = frame.running ?? new Map<Step, Request | undefined>();
   for (const [step, alone] of running) {
     if (!hasLostRace(step)) continue;
@@ -117,6 +120,10 @@ function remember(writes: Writes, request: Request, isPartOfFailure: boolean): v
   const isUnique = draws?.sources.some(source => !source.includes("@"));
   const hash = isUnique ? hashOfPlace(step, kind) : isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!;
   if (step.options.undo || step.caller.step || isPartOfFailure) (step.remembered ??= []).push(hash);
+  addDone(writes, hash, kind);
+}
+
+function addDone(writes: Writes, hash: number, kind: string): void {
   // An operator, or the option `repeat`, has let a suspect pass, so it is meant.
   if (writes.suspects?.delete(hash)) {
     writes.done.push(hash);
@@ -159,7 +166,19 @@ export function noteWrite(request: Request, isDone: boolean, isPartOfFailure: bo
 export function noteFailedStep(step: Step, requests: Request[]): void {
   const writes = writesOf(step.caller.frame);
   for (const request of requests) if (request.hash !== undefined) noteWrite(request, hasSucceeded(request), step.state === "running");
-  if (!step.isUndo) noteFailure(writes, step, requests);
+  if (step.isUndo) return;
+  // The enclosing step is still running, so its writes are not remembered yet.
+  for (const request of step.caller.step?.journal?.requests ?? []) if (request.hash !== undefined) noteWrite(request, hasSucceeded(request), true);
+  noteFailure(writes, step, requests);
+}
+
+/** Records a call of a worker outside steps that has returned nothing. One with a result may be a read, which loops repeat. */
+export function noteCommand(frame: Frame, kind: string, message: unknown): void {
+  addDone(writesOf(frame), scheduler("hash", kind, message), kind);
+}
+
+export function repeatsCommand(frame: Frame, kind: string, message: unknown): boolean {
+  return followsFailure(frame) && frame.written!.suspects?.has(scheduler("hash", kind, message)) === true;
 }
 
 function forget(writes: Writes, hash: number): void {
@@ -185,10 +204,15 @@ function takeDoubt({ written }: Frame, isMeant: (doubt: Request) => boolean): Re
   return at < 0 ? undefined : written!.doubts!.splice(at, 1)[0];
 }
 
+/** A hash leaves out the headers, in which the writes for two orders or two accounts may differ alone. */
+function hasEqualHeaders(left: Request, right: Request): boolean {
+  return identityOf(left).contents === identityOf(right).contents && identityOf(left).credentials === identityOf(right).credentials;
+}
+
 /** Lets a new write continue an equal one in doubt, with the same key. Returns false if there is none. */
 export function continueDoubt(request: Request): boolean {
   const { options, caller } = request.step;
-  const isEqual = (it: Request): boolean => it.state.is !== "open" && it.hash === request.hash;
+  const isEqual = (it: Request): boolean => it.state.is !== "open" && it.hash === request.hash && hasEqualHeaders(it, request);
   const earlier = options.repeat || options.key !== undefined ? undefined : takeDoubt(caller.frame, isEqual);
   if (!earlier) return false;
   const { key, firstKey, state, isReported, hasConsent } = earlier;
@@ -205,5 +229,5 @@ export function repetitionRisk({ step, kind, hash }: Request, late: Request | un
     return `which has succeeded before a step failed (${ADVICE})`;
   }
   const doubt = takeDoubt(frame, it => it.kind === kind) ?? late;
-  return doubt && `although ${labelOf(doubt.step)} may have performed ${describeRequest(doubt)} (${ADVICE})`;
+  return doubt && `although ${labelOf(doubt.step)} may have performed ${describeRequest(doubt)} (${ADVICE}, or the failed one \`otherwise\`)`;
 }

@@ -42,6 +42,12 @@ export function hasSucceeded({ state }: Request): boolean {
   return state.is === "answered" && !state.outcome.failure;
 }
 
+/** Returns whether the receiver has refused a request, or has rejected its credentials. */
+export function isRefusedOrRejected(request: Request): boolean {
+  const outcome = outcomeOf(request);
+  return outcome?.failure === "refusal" || (outcome?.failure === "bug" && outcome.status !== undefined && !isInDoubt(request));
+}
+
 export function isInDoubt({ isRead, state }: Request): boolean {
   return !isRead && (state.is === "unknown" || state.is === "open");
 }
@@ -107,8 +113,11 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
   }
   if (meaning === "inconclusive") {
     const isGone = request.kind.startsWith("DELETE ") && GONE.includes(status!);
-    if (isGone) return { is: "answered", since, outcome: { value, isThrown, status }, isGone };
-    return { is: "unknown", since, outcome, obstacle: describeObstacle(outcome) };
+    // The function may well tell "deleted" from "never existed", unless it is an undo or its author has said otherwise.
+    const mayHandle = request.step.isUndo || option(request.step, "idempotent") === true;
+    if (isGone && mayHandle) return { is: "answered", since, outcome: { value, isThrown, status }, isGone };
+    const advice = isGone ? " (if the function takes it for a success, give the step `idempotent: true`)" : "";
+    return { is: "unknown", since, outcome, obstacle: describeObstacle(outcome) + advice };
   }
   const isRedirect = isRedirected(request.outgoing!.message as Message, answer);
   // The consent to an attempt lasts until one may have been performed.

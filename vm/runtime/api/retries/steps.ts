@@ -16,7 +16,7 @@ import { newJournal } from "./journal.ts";
 import type { Journal, Request } from "./records.ts";
 import { forgetWrites, hasLostRace, noteFailedStep, noteWrite } from "./repeats.ts";
 import { noteEnd, noteStart } from "./sharing.ts";
-import { applyDecision, hasSucceeded, outcomeOf, recall, reopen, reportDoubt } from "./states.ts";
+import { applyDecision, hasSucceeded, isRefusedOrRejected, outcomeOf, recall, reopen, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
 import { runTries } from "./tries.ts";
 
@@ -118,7 +118,7 @@ function stopIfUncaught({ caller, journal }: Step, error: unknown): Request | un
   if (!(isAtRisk && scheduler("isUncaught", saga?.work ?? caller.frame.work)) && !endsOtherSagas(caller)) return undefined;
   if (stopAtAnswer(error, caller)) return undefined;
   const key = keyOfGuess(error, caller);
-  return journal!.requests.find(it => it.key === key && outcomeOf(it)?.failure === "refusal");
+  return journal!.requests.find(it => it.key === key && isRefusedOrRejected(it));
 }
 
 /** Asks about such a refusal instead of undoing a saga. Returns the error that ends the step, unless its function must run again. */

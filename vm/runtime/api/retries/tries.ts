@@ -21,7 +21,7 @@ import { CHANGED_ADVICE, QUEUE_ADVICE } from "./matching.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
 import { countText, isDeclined, isLastingConflict, pursue } from "./resends.ts";
 import { addStray, noteInterruption, noteRetry } from "./sharing.ts";
-import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
+import { applyDecision, hasSucceeded, isInDoubt, isRefusedOrRejected, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { withdrawTimeout } from "./timeouts.ts";
 import { missedIn } from "./waits.ts";
 
@@ -218,11 +218,14 @@ function stayAtRequest(current: Try, verdict: Verdict, error: unknown): void {
   noteEscape(last, error, verdict === "refusal" && !hasPolled && !ownKindOf(step, error));
 }
 
-/** Returns the refused request at which the function has thrown, if a `finally` block has made another since. */
+/** Returns the refused request at which the function has thrown, if it has made another since, as in a `finally` block or for a log. */
 function passedRefusal({ journal, last, number }: Try, error: unknown): Request | undefined {
-  if (!last || !scheduler("isOlder", error, outcomeOf(last))) return undefined;
-  const isCause = (it: Request): boolean => it.usedIn === number && outcomeOf(it)?.failure === "refusal" && scheduler("isOlder", outcomeOf(it), error);
-  return journal.requests.findLast(isCause);
+  if (!last) return undefined;
+  const own = journal.requests.filter(it => it.usedIn === number);
+  if (scheduler("isOlder", error, outcomeOf(last))) return own.findLast(it => isRefusedOrRejected(it) && scheduler("isOlder", outcomeOf(it), error));
+  // The success of a service or a worker does not make an earlier HTTP refusal certain.
+  const latest = last.type !== "http" && hasSucceeded(last) ? own.findLast(it => it.type === "http") : undefined;
+  return latest && isRefusedOrRejected(latest) ? latest : undefined;
 }
 
 /** With `retry`, an author expects the function to run again, as in a loop, after a failure that no resend can repair. */
@@ -280,6 +283,11 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   throw mark(isCancellation(error) ? new Error(messageOf(error)) : error, "transient", frame);
 }
 
+function keepChange({ step, journal, last }: Try, at: string): void {
+  journal.changedAt = at;
+  if (step.writes?.hasChangedState) step.writes.change = { at, precedesWrite: last?.isRead === false };
+}
+
 /** Tries until the function returns. It throws a refusal, a bug, a cancellation, or the error that `otherwise` takes. */
 export async function runTries(step: Step, journal: Journal): Promise<unknown> {
   const { caller, options } = step;
@@ -308,6 +316,8 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       scheduler("endTask", current.scope, error);
       const verdict = judgeEnding(current, ending, error);
       if (verdict === "transient" && ending.by !== "failure") withdrawTimeout(current);
+      // Only a stream must begin again. Otherwise the function may have used the old value, or another message the new one.
+      if (verdict === "restart" && current.assignedAt) current.changedAt ??= current.assignedAt;
       stayAtRequest(current, verdict, error);
       if (verdict === "transient" && ending.by === "throw" && isOwnRetry(current)) current.changedAt = undefined;
       restarts = verdict === "restart" ? restarts + 1 : 0;
@@ -318,7 +328,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       abandonTry(current);
       throw error;
     } finally {
-      if (current.changedAt) journal.changedAt = current.changedAt;
+      if (current.changedAt) keepChange(current, current.changedAt);
       if (undoing.size > 0) undoing.delete(current);
     }
   }

@@ -14,6 +14,8 @@ use js::machine::Machine;
 
 /// The property of a try that holds the place of its first change, and is `null` until then.
 const CHANGED_AT: &str = "changedAt";
+/// The property of a try that holds the place of its last assignment of a literal.
+const ASSIGNED_AT: &str = "assignedAt";
 /// The property of a try that lists the nodes and keys which it has reset.
 const RESET: &str = "reset";
 /// The property of a try that gets its `StepWrites`, in a method that may become a dead letter.
@@ -69,6 +71,8 @@ pub(super) fn note_write(
         };
         if is_change {
             set(machine, each.record, CHANGED_AT, write.place(program));
+        } else if write.is_literal && each.record == innermost.record {
+            set(machine, each.record, ASSIGNED_AT, write.place(program));
         }
     }
     true
