@@ -25,7 +25,7 @@ mod unused_concurrency;
 pub(crate) mod walk;
 
 use vm::commands::options::WorkerOptions;
-use vm::source::diagnostic::Diagnostic;
+use vm::source::diagnostic::{Diagnostic, Severity};
 use vm::source::{Sources, Span};
 
 use crate::trees::{Command, FunctionId};
@@ -76,4 +76,21 @@ pub(crate) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     found.extend(queries::check(trees));
     found.extend(deadlocks::check(trees));
     found
+}
+
+/// Turns the lints that predict a wrong result into errors. They remain lints, so that `troupe-ignore` can lift them.
+pub(crate) fn refuse_wrong_results(lints: &[Diagnostic]) -> Result<(), Vec<Diagnostic>> {
+    let refused = lints
+        .iter()
+        .filter(|lint| lint.code == vm::codes::RANDOM_KEY);
+    let as_error = |lint: &Diagnostic| Diagnostic {
+        severity: Severity::Error,
+        ..lint.clone()
+    };
+    let errors: Vec<Diagnostic> = refused.map(as_error).collect();
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(errors)
+    }
 }

@@ -253,6 +253,7 @@ fn build(
     lints = ignores::apply(lints, &module.ignores, &module.code.sources);
     lints.sort_by_key(|lint| lint.span);
     lints.dedup();
+    crate::lints::refuse_wrong_results(&lints)?;
     fixes::attach(&mut lints, &module.code.sources);
     let own: Vec<&str> = workers.iter().map(|worker| worker.name.as_str()).collect();
     let names_used = names_used
