@@ -132,10 +132,13 @@ fn compact(engine: &Engine, is_stopped: &dyn Fn() -> bool) -> Result<(), String>
     let (mut lacks_space, mut is_held) = (false, false);
     for (base, gaps) in keyspaces(engine) {
         let mut collector = Collector::new(engine, &base, &gaps, Effort::Complete);
-        collector
+        let rewritten = collector
             .run(is_stopped)
-            .map_err(|error| describe(&error))?;
-        let is_rewritten = rewrite_tables(engine, &base).map_err(|error| describe(&error))?;
+            .and_then(|()| rewrite_tables(engine, &base));
+        let is_rewritten = match rewritten {
+            Err(error) if is_damage(&error) && remove_if_aside(engine, &base)? => continue,
+            other => other.map_err(|error| describe(&error))?,
+        };
         lacks_space |= collector.lacks_space || !is_rewritten;
         base.values.delete_retired();
         is_held |= base.values.retired_bytes() > 0 || has_old_tables(&base);
@@ -147,6 +150,23 @@ fn compact(engine: &Engine, is_stopped: &dyn Fn() -> bool) -> Result<(), String>
     } else {
         Ok(())
     }
+}
+
+/// Removes a damaged keyspace that only holds replicas which were set aside and replaced. Returns whether it has.
+fn remove_if_aside(engine: &Engine, base: &Base) -> Result<bool, String> {
+    let groups = engine.groups.lock();
+    let mut records = catalog::all_records(engine).map_err(|error| error.to_string())?;
+    records.retain(|_, record| record.keyspace_name() == **base.name());
+    if !records
+        .keys()
+        .all(|group| group.is_aside() && !groups.contains_key(group))
+    {
+        return Ok(false);
+    }
+    let changes = Vec::from_iter(records.keys().map(|group| (*group, None)));
+    catalog::update(engine, "remove a damaged copy", &changes, || ())
+        .map_err(|error| error.to_string())?;
+    Ok(true)
 }
 
 /// Returns whether a reader keeps a list of tables from before the last rewrite, which left level 0 empty.
