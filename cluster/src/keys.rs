@@ -150,6 +150,8 @@ pub(crate) const SYSTEM_RENAMES: u8 = b'=';
 pub(crate) const SYSTEM_WEBHOOK: u8 = b'*';
 pub(crate) const SYSTEM_RELEASE: u8 = b'<';
 pub(crate) const SYSTEM_ROLLOUT: u8 = b'>';
+pub(crate) const SYSTEM_START: u8 = b'?';
+pub(crate) const SYSTEM_CLOCKS: u8 = b'+';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {
@@ -687,6 +689,10 @@ pub(crate) fn system_member(node: NodeId) -> Vec<u8> {
 
 pub(crate) fn system_zone(node: NodeId) -> Vec<u8> {
     Key::new(SYSTEM_ZONE).number(node.0).0
+}
+
+pub(crate) fn system_start(node: NodeId) -> Vec<u8> {
+    Key::new(SYSTEM_START).number(node.0).0
 }
 
 pub(crate) fn system_shard(shard: ShardId) -> Vec<u8> {

@@ -33,8 +33,8 @@ pub use renames::Renames;
 pub use restored::Restored;
 pub use secrets::Secrets;
 pub use state::{
-    ActiveName, DeployedWebhook, Member, MemberState, ProgramInfo, SemanticsRange, ShardAssignment,
-    SystemError, SystemSettings, SystemState, WorkerOrigin,
+    ActiveName, DeployedWebhook, Member, MemberState, NodeStart, ProgramInfo, SemanticsRange,
+    ShardAssignment, SystemError, SystemSettings, SystemState, WorkerOrigin,
 };
 pub use webhooks::ProjectWebhooks;
 
@@ -112,6 +112,13 @@ impl System {
             }
             Command::SetZone { node, zone } => {
                 members::set_zone(current, store, *node, zone.as_ref())
+            }
+            Command::RecordStart { node, start } => {
+                members::record_start(current, store, *node, *start)
+            }
+            Command::ConfirmClocks { after } => {
+                members::confirm_clocks(current, store, *after);
+                Ok(())
             }
             Command::Remove { node } => members::remove(current, store, *node),
             Command::Configure(settings) => members::configure(current, settings),

@@ -2,8 +2,9 @@
 """Takes three nodes under load through faults that end no process, and prints the seconds without service for each.
 
 The faults are hung and slow disks, a lost value file, one-way partitions, a planned restart, a full disk, overload and
-an outage of the trace collector. Clients and services use the TypeScript SDK. Every order must be paid, booked and
-traced exactly once. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
+an outage of the trace collector. Each occurs alone, and then together with each other one, on two different nodes.
+Clients and services use the TypeScript SDK. Every order must be paid, booked and traced exactly once.
+Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
 from __future__ import annotations
@@ -11,12 +12,13 @@ from __future__ import annotations
 import argparse
 import base64
 import contextlib
+import itertools
 import json
 import random
 import socket
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
@@ -33,6 +35,8 @@ NOTICES = 10
 HUGE_RESERVE_MIB = 1 << 30
 OVERLOAD_FACTOR = 5
 OVERLOAD_SECONDS = 15
+# Two faults can take away the quorum, so service only has to return once they have ended.
+PAIR_OUTAGE_SECONDS_MAX = FAULT_SECONDS + 20
 
 
 class BusLink:
@@ -73,6 +77,19 @@ class BusLink:
 def expect(holds: bool, failure: str) -> None:
     if not holds:
         raise Failure(failure)
+
+
+def restart_without_value_file(node: Server) -> None:
+    node.stop()
+    files = [path for path in node.data.glob("state/**/values/**/*") if path.is_file()]
+    max(files, key=lambda path: path.stat().st_mtime).unlink()
+    node.start()
+
+
+def restart_with(node: Server, settings: dict[str, object]) -> None:
+    node.stop()
+    node.options = {**node.options, "settings": settings}
+    node.start()
 
 
 class Drill:
@@ -143,10 +160,7 @@ class Drill:
     def lose_value_file(self) -> None:
         documents = {"first": self.put_document("first")}
         follower = next(node for node in self.cluster.nodes if node is not self.cluster.leader())
-        follower.stop()
-        files = [path for path in follower.data.glob("state/**/values/**/*") if path.is_file()]
-        max(files, key=lambda path: path.stat().st_mtime).unlink()
-        follower.start()
+        restart_without_value_file(follower)
         self.cluster.await_redundancy()
         documents["second"] = self.put_document("second")
         self.cluster.command("cluster", "transfer", "--shard", "0", "--to", follower.name)
@@ -167,11 +181,9 @@ class Drill:
 
     def fill_disk(self) -> None:
         node = self.cluster.leader()
-        options = node.options
-        for settings in ({**options["settings"], "disk_reserve_mib": HUGE_RESERVE_MIB}, options["settings"]):
-            node.stop()
-            node.options = {**options, "settings": settings}
-            node.start()
+        usual = dict(node.options["settings"])
+        for settings in ({**usual, "disk_reserve_mib": HUGE_RESERVE_MIB}, usual):
+            restart_with(node, settings)
             until("the node to serve requests", lambda: is_ready(node, "?scope=node"))
             self.await_orders()
 
@@ -191,6 +203,57 @@ class Drill:
         self.collector.is_available = False
         time.sleep(FAULT_SECONDS)
         self.collector.is_available = True
+
+    @contextlib.contextmanager
+    def lasting(self, fault: str, node: Server) -> Iterator[None]:
+        """Lets a fault of `node` last, without the checks that hold only while the other nodes are healthy."""
+        with contextlib.ExitStack() as repairs:
+            delays = {"hung-disk": HUNG_MS, "slow-disk": SLOW_MS, "all-disks-slow": SLOW_MS}
+            if fault in delays:
+                for slow in self.cluster.nodes if fault == "all-disks-slow" else [node]:
+                    if not self.delay_files[slow].exists():
+                        self.delay_files[slow].write_text(str(delays[fault]))
+                        repairs.callback(self.delay_files[slow].unlink)
+            elif fault in ("mute", "deaf"):
+                is_open = self.links[node].is_open["outbound" if fault == "mute" else "inbound"]
+                is_open.clear()
+                repairs.callback(is_open.set)
+            elif fault == "lost-file":
+                restart_without_value_file(node)
+            elif fault == "restart":
+                node.stop()
+                repairs.callback(node.start)
+            elif fault == "full-disk":
+                usual = dict(node.options["settings"])
+                restart_with(node, {**usual, "disk_reserve_mib": HUGE_RESERVE_MIB})
+                repairs.callback(restart_with, node, usual)
+            elif fault == "collector":
+                self.collector.is_available = False
+                repairs.callback(setattr, self.collector, "is_available", True)
+            yield
+
+    def combine(self, pair: tuple[str, str]) -> None:
+        """Gives the leader the first fault, and a follower the second."""
+        owner = "-".join(pair)
+        document = self.put_document(owner) if "lost-file" in pair else None
+        peak = self.clients.ask("peak", seconds=2) if "overload" in pair else None
+        leader = self.cluster.leader()
+        nodes = [leader, next(node for node in self.cluster.nodes if node is not leader)]
+        # A node is restarted first, because it cannot stop while its own disk is slow.
+        restarts_first = sorted(zip(pair, nodes), key=lambda it: it[0] not in ("lost-file", "restart", "full-disk"))
+        with contextlib.ExitStack() as faults:
+            for fault, node in restarts_first:
+                faults.enter_context(self.lasting(fault, node))
+            if peak:
+                rate = OVERLOAD_FACTOR * peak["accepted"] / peak["seconds"]
+                flood = threading.Thread(target=partial(self.clients.ask, "flood", seconds=FAULT_SECONDS, rate=rate))
+                flood.start()
+            time.sleep(FAULT_SECONDS)
+        if peak:
+            flood.join()
+        if document:
+            self.cluster.await_redundancy()
+            expect(document in self.cluster.command("call", f"Folder/{owner}", "read"), f"Folder/{owner} has changed")
 
     def measure(self, fault: Callable[[], None]) -> tuple[float, float]:
         """Returns the longest time in which no order completed, and the longest time that one took."""
@@ -228,17 +291,19 @@ def run_drill(testbed: Testbed, troupe: Path, only: list[str] | None) -> None:
         "overload": drill.overload,
         "collector": drill.interrupt_collector,
     }
+    pairs = {"+".join(pair): partial(drill.combine, pair) for pair in itertools.combinations(faults, 2)}
+    scenarios = {**faults, **pairs}
     late = []
     with contextlib.closing(drill.clients):
-        for name in only or faults:
-            expect(name in faults, f"the faults are {', '.join(faults)}")
-            outage, slowest = drill.measure(faults[name])
-            print(f"{name:15} {outage:5.1f} s without service; the slowest order took {slowest:.1f} s", flush=True)
+        for name in only or scenarios:
+            expect(name in scenarios, f"the faults are {', '.join(faults)}; join two of them in that order with `+`")
+            outage, slowest = drill.measure(scenarios[name])
+            print(f"{name:26} {outage:5.1f} s without service; the slowest order took {slowest:.1f} s", flush=True)
             # Without a healthy quorum, an order takes as long as its flushes.
-            if outage > OUTAGE_SECONDS_MAX and name != "all-disks-slow":
+            if outage > (PAIR_OUTAGE_SECONDS_MAX if name in pairs else OUTAGE_SECONDS_MAX) and name != "all-disks-slow":
                 late.append(name)
         drill.check_ledger()
-    expect(not late, f"service took more than {OUTAGE_SECONDS_MAX} s to return after: {', '.join(late)}")
+    expect(not late, f"service took too long to return after: {', '.join(late)}")
 
 
 if __name__ == "__main__":

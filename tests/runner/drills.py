@@ -77,7 +77,7 @@ DRILLS = {
     ),
     "secret-rotation": Drill("The rotation of a secret under load", script("secret_rotation")),
     "exhaustion": Drill("Full disks, few descriptors, slow readers and a lost quorum", script("exhaustion")),
-    "partial-failures": Drill("Hung disks, one-way partitions, lost files and overload", script("partial_failures")),
+    "partial-failures": Drill("Hung disks, partitions and overload, also in pairs", script("partial_failures")),
     "neighbours": Drill("Latency beside a worker that computes without end", script("neighbours")),
     "soak": Drill("An hour of load, in which memory and disk use must level off", script("soak")),
 }

@@ -85,6 +85,20 @@ impl MemoryStores {
         }
     }
 
+    /// Returns independent stores with the flushed content of these, like a snapshot of the node's volume.
+    #[must_use]
+    pub fn durable_copy(&self) -> Self {
+        let copy = Self::new(self.mode);
+        for (id, group) in self.groups.lock().iter() {
+            let (group, copied) = (group.lock(), copy.group(*id));
+            let mut copied = copied.lock();
+            copied.durable = Arc::clone(&group.durable);
+            (copied.flushed, copied.range) = (group.flushed, group.range.clone());
+            copied.restart();
+        }
+        copy
+    }
+
     /// Makes the units of a group durable up to `index`, like a lagging disk.
     pub fn flush_up_to(&self, group: GroupId, index: u64) {
         let group = self.group(group);

@@ -204,6 +204,18 @@ pub enum SystemCommand {
     StartRollout(Box<NewRollout>),
     /// Record that the shards and instances have followed a rollout. Requires semantics version 7.
     FinishRollout(MessageId),
+    /// Give a starting node an incarnation above all its earlier ones. Requires semantics version 8.
+    RecordStart {
+        /// The node.
+        node: NodeId,
+        /// Its process, and the lowest incarnation that it can take.
+        start: super::state::NodeStart,
+    },
+    /// Make the nodes follow their clocks, including the steps that they ignore. Requires semantics version 8.
+    ConfirmClocks {
+        /// The number of earlier confirmations, so that a late duplicate has no effect.
+        after: u64,
+    },
 }
 
 /// Everything that a deploy, rollback or undeploy changes.

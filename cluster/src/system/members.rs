@@ -9,7 +9,7 @@ use super::command::Initialise;
 use super::replicas;
 use super::shards;
 use super::state::{
-    Member, MemberState, ShardAssignment, SystemSettings, SystemState, require_cluster,
+    Member, MemberState, NodeStart, ShardAssignment, SystemSettings, SystemState, require_cluster,
     set_founding_groups,
 };
 use crate::codes;
@@ -187,8 +187,46 @@ fn put_zone(
 
 pub(super) fn delete_member(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
     put_zone(state, store, node, None);
+    if state.starts.remove(&node).is_some() {
+        store.delete(&keys::system_start(node));
+    }
     state.members.remove(&node);
     store.delete(&keys::system_member(node));
+}
+
+/// A repeated command of the same process changes nothing.
+pub(super) fn record_start(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    node: NodeId,
+    mut start: NodeStart,
+) -> Result<(), Rejection> {
+    known(state, node)?;
+    match state.starts.get(&node) {
+        Some(last) if last.process == start.process => return Ok(()),
+        Some(last) => {
+            start.incarnation = start
+                .incarnation
+                .max(Incarnation(last.incarnation.0.saturating_add(1)))
+        }
+        None => {}
+    }
+    store.put(
+        &keys::system_start(node),
+        keys::encode_record(&(node, start)),
+    );
+    state.starts.insert(node, start);
+    Ok(())
+}
+
+pub(super) fn confirm_clocks(state: &mut SystemState, store: &mut dyn StateStore, after: u64) {
+    if after == state.clock_confirmations {
+        state.clock_confirmations += 1;
+        store.put(
+            &[keys::SYSTEM_CLOCKS],
+            keys::encode_record(&state.clock_confirmations),
+        );
+    }
 }
 
 pub(super) fn configure(

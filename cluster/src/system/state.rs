@@ -166,6 +166,15 @@ pub struct ShardAssignment {
     pub placement: Option<Placement>,
 }
 
+/// A start of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeStart {
+    /// The incarnation that its requests carry.
+    pub incarnation: Incarnation,
+    /// The random number of its process.
+    pub process: u64,
+}
+
 /// The metadata of a program.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProgramInfo {
@@ -252,6 +261,10 @@ pub struct SystemState {
     pub releases: BTreeMap<(Namespace, String, u64), Arc<release::Release>>,
     /// The unfinished and the recent rollouts, by the version of the state that recorded them.
     pub rollouts: BTreeMap<u64, Arc<RolloutRecord>>,
+    /// The last start of each member.
+    pub starts: BTreeMap<NodeId, NodeStart>,
+    /// How often an operator has confirmed the nodes' clocks.
+    pub clock_confirmations: u64,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -425,6 +438,12 @@ impl SystemState {
         if !self.rollouts.is_empty() {
             hasher.update(&keys::encode_record(&(&self.releases, &self.rollouts)));
         }
+        if !self.starts.is_empty() || self.clock_confirmations > 0 {
+            hasher.update(&keys::encode_record(&(
+                &self.starts,
+                self.clock_confirmations,
+            )));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -505,6 +524,8 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         webhooks: load_family(store, keys::SYSTEM_WEBHOOK)?,
         releases: load_family(store, keys::SYSTEM_RELEASE)?,
         rollouts: load_family(store, keys::SYSTEM_ROLLOUT)?,
+        starts: load_family(store, keys::SYSTEM_START)?,
+        clock_confirmations: load_one(store, keys::SYSTEM_CLOCKS)?.unwrap_or(0),
         zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
 }

@@ -118,7 +118,7 @@ impl Node {
         let policy = Arc::clone(&egress);
         let all_problems = move || [problems(), policy.refused.problems()].concat();
         groups.set_problem_source(Box::new(all_problems));
-        follow_renames(access.as_deref(), &groups);
+        follow_cluster(access.as_deref(), &groups);
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = gateway_limits(config);
@@ -196,9 +196,9 @@ impl Node {
     }
 }
 
-fn follow_renames(access: Option<&Access>, groups: &Groups) {
+fn follow_cluster(access: Option<&Access>, groups: &Groups) {
     if let Some(access) = access {
-        access.follow_renames(groups.system());
+        access.follow(groups);
     }
 }
 

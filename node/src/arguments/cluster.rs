@@ -35,6 +35,14 @@ pub enum ClusterCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
+    /// Show how far the nodes' clocks are from the cluster's time, or make the cluster follow a jump that it ignores
+    ConfirmClocks {
+        /// Follow the clocks of most nodes, instead of only showing them
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        client: ClientArguments,
+    },
     /// Move all shard leaders and replicas off a node, so that it can be stopped or removed
     Drain(DrainArguments),
     /// Allow a drained node to lead shards and store replicas again

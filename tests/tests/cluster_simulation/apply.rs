@@ -28,15 +28,23 @@ pub(crate) type Stalled = Arc<Mutex<Option<u32>>>;
 pub(crate) struct ApplyTasks {
     random: Arc<Mutex<Random>>,
     slow_ms: Arc<AtomicU64>,
+    flush_ms: Arc<AtomicU64>,
     stalled: Stalled,
     lanes: Mutex<BTreeMap<u32, UnboundedSender<Job>>>,
 }
 
 impl ApplyTasks {
-    pub(crate) fn new(random: Random, slow_ms: Arc<AtomicU64>, stalled: Stalled) -> Arc<Self> {
+    /// Each write of the log takes `flush_ms`, and at most `slow_ms` more.
+    pub(crate) fn new(
+        random: Random,
+        slow_ms: Arc<AtomicU64>,
+        flush_ms: Arc<AtomicU64>,
+        stalled: Stalled,
+    ) -> Arc<Self> {
         Arc::new(Self {
             random: Arc::new(Mutex::new(random)),
             slow_ms,
+            flush_ms,
             stalled,
             lanes: Mutex::default(),
         })
@@ -96,7 +104,9 @@ impl ApplyThreads for ApplyTasks {
     ) -> Result<(Log, LogThreads), LogError> {
         let (log, writer) = Log::open(disk, config)?;
         let (random, slow_ms) = (Arc::clone(&self.random), Arc::clone(&self.slow_ms));
+        let flush_ms = Arc::clone(&self.flush_ms);
         let pause = move || {
+            let flush_ms = flush_ms.load(Ordering::Relaxed);
             let (random, slow_ms) = (Arc::clone(&random), Arc::clone(&slow_ms));
             async move {
                 while slow_ms.load(Ordering::Relaxed) == HUNG {
@@ -104,7 +114,7 @@ impl ApplyThreads for ApplyTasks {
                 }
                 let slow_ms = slow_ms.load(Ordering::Relaxed) as usize;
                 let pause_ms = random.lock().unwrap().below(slow_ms + 1) as u64;
-                tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+                tokio::time::sleep(Duration::from_millis(flush_ms + pause_ms)).await;
             }
         };
         tokio::spawn(writer.drive(pause));

@@ -19,6 +19,9 @@ const ELECTION_MS: u64 = 250;
 /// The mean time between store flushes, in milliseconds.
 const STORE_FLUSH_EVERY_MS: usize = 25;
 
+/// The number of cases among which a fault is drawn.
+pub(crate) const KINDS: usize = 14;
+
 /// A planned quick restart of a follower, after which its leader is isolated.
 struct QuickRestart {
     machine: usize,
@@ -44,6 +47,8 @@ pub(crate) struct Faults {
     quiet_ms: u64,
     /// The time of an additional fault.
     planned_ms: Option<u64>,
+    /// One bit for each of the [`KINDS`] that occurs.
+    kinds: u32,
 }
 
 impl Faults {
@@ -71,7 +76,12 @@ impl Faults {
             is_first_fault: true,
             quiet_ms: 0,
             planned_ms: None,
+            kinds: u32::MAX,
         }
+    }
+
+    pub(crate) fn restrict_to(&mut self, kinds: u32) {
+        self.kinds = kinds;
     }
 
     /// Applies the run's baseline network conditions, and lets machines crash during splits.
@@ -125,7 +135,8 @@ impl Faults {
     /// Injects a random fault, usually on machine `at`.
     fn inject(&mut self, now_ms: u64, at: usize, machines: &mut [Machine]) {
         let machine = &mut machines[at];
-        match self.random.below(14) {
+        match self.random.below(KINDS) {
+            kind if self.kinds & (1 << kind) == 0 => {}
             0 | 1 => {
                 machine.crash();
                 self.restart_ms[at] = now_ms + self.between(20, 1_500);
@@ -236,8 +247,12 @@ impl Faults {
 
     /// Crashes a machine, which stays down until `allow_restart`.
     pub(crate) fn keep_down(&mut self, machine: &mut Machine) {
+        self.keep_down_until(machine, u64::MAX);
+    }
+
+    pub(crate) fn keep_down_until(&mut self, machine: &mut Machine, restart_ms: u64) {
         machine.crash();
-        self.restart_ms[machine.number] = u64::MAX;
+        self.restart_ms[machine.number] = restart_ms;
     }
 
     pub(crate) fn allow_restart(&mut self, machine: usize) {

@@ -54,7 +54,7 @@ impl Heirs {
                 "a split created group {group} on machine {machine}, which is none of its first replicas"
             );
             assert!(
-                self.checked.insert((*machine, *group)),
+                self.checked.insert((*machine, *group)) || machines[*machine].has_lost_files,
                 "a split created group {group} on machine {machine} again"
             );
             false

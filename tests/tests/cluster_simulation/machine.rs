@@ -3,7 +3,7 @@
 //!
 //! No task survives a crash, and all time and randomness come from the simulation.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster_raft::backup::{NewCluster, RestorePorts, restore};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::bus_permissions::AllowAll;
-use cluster_raft::ports::disk::{Disk, MemoryDisk};
+use cluster_raft::ports::disk::{Disk, Fill, MemoryDisk};
 use cluster_raft::ports::http::{HttpClient, NoHttp};
 use cluster_raft::ports::{Clock, Entropy};
 use cluster_raft::types::{NodeInfo, group_of};
@@ -44,6 +44,9 @@ pub(crate) struct Machine {
     pub(crate) stores: MemoryStores,
     /// How far the machine's wall clock is ahead of simulated time.
     pub(crate) ahead_ms: Arc<AtomicU64>,
+    /// A large error of the wall clock, in addition.
+    pub(crate) step_ms: Arc<AtomicI64>,
+    flush_ms: Arc<AtomicU64>,
     pub(crate) http: Arc<dyn HttpClient>,
     pub(crate) writers: Writers,
     pub(crate) new_stores: NewStores,
@@ -51,7 +54,7 @@ pub(crate) struct Machine {
     /// Whether the machine may crash while a store splits.
     pub(crate) crashes_in_splits: Arc<AtomicBool>,
     stalled: Stalled,
-    has_lost_files: bool,
+    pub(crate) has_lost_files: bool,
     identity: MemoryDisk,
     log: MemoryDisk,
     spool: MemoryDisk,
@@ -61,6 +64,29 @@ pub(crate) struct Machine {
     shape: Shape,
     network: Network,
     trace: Trace,
+}
+
+/// A snapshot of a machine's volume.
+pub(crate) struct DiskCopy {
+    identity: MemoryDisk,
+    log: MemoryDisk,
+    payloads: MemoryDisk,
+    stores: MemoryStores,
+}
+
+fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
+    let copy = MemoryDisk::default();
+    for name in disk.list().unwrap() {
+        let original = disk.open(&name).unwrap();
+        let length = original.length_bytes().unwrap();
+        let mut bytes = vec![0; length as usize];
+        original.read_at(0, &mut bytes).unwrap();
+        let file = copy.create(&name, length, Fill::Reserve).unwrap();
+        file.write_at(0, &bytes).unwrap();
+        file.sync_data().unwrap();
+    }
+    copy.sync_directory().unwrap();
+    copy
 }
 
 /// A machine from one start to the next crash.
@@ -90,6 +116,8 @@ impl Machine {
             incarnations: 0,
             stores: MemoryStores::new(FlushMode::OnDemand),
             ahead_ms: Arc::new(AtomicU64::new(random.below(200) as u64)),
+            step_ms: Arc::default(),
+            flush_ms: Arc::default(),
             http: Arc::new(NoHttp),
             writers: Writers::default(),
             new_stores: NewStores::default(),
@@ -150,6 +178,27 @@ impl Machine {
         });
     }
 
+    fn clock(&self) -> Arc<SimulatedClock> {
+        Arc::new(SimulatedClock {
+            trace: self.trace.clone(),
+            ahead_ms: Arc::clone(&self.ahead_ms),
+            step_ms: Arc::clone(&self.step_ms),
+        })
+    }
+
+    pub(crate) fn set_clock_step_ms(&self, step_ms: i64) {
+        self.trace
+            .record(format_args!("step {} {step_ms}", self.number));
+        self.step_ms.store(step_ms, Ordering::Relaxed);
+    }
+
+    /// Makes each flush of the log take this long, also after a restart.
+    pub(crate) fn set_flush_ms(&self, flush_ms: u64) {
+        self.trace
+            .record(format_args!("flushes {} {flush_ms}", self.number));
+        self.flush_ms.store(flush_ms, Ordering::Relaxed);
+    }
+
     fn config(&self) -> Config {
         let mut config = config(self.number, self.discovery);
         self.shape.apply(self.number, &mut config);
@@ -170,13 +219,11 @@ impl Machine {
             votes: None,
             trace: self.trace.clone(),
         };
+        let clock = self.clock();
         let mut seed = || Random::new(self.random.bits());
         Ports {
             buses: bus::buses(&self.network, name),
-            clock: Arc::new(SimulatedClock {
-                trace: self.trace.clone(),
-                ahead_ms: Arc::clone(&self.ahead_ms),
-            }),
+            clock,
             entropy: Arc::new(SimulatedEntropy(Mutex::new(seed()))),
             identity_disk: Arc::new(disk(&self.identity, "identity")),
             log_disk: Arc::new(SimulatedDisk {
@@ -199,7 +246,12 @@ impl Machine {
                 }),
             }),
             engine: Arc::new(SharingEngine),
-            apply: ApplyTasks::new(seed(), Arc::clone(slow_ms), Arc::clone(&self.stalled)),
+            apply: ApplyTasks::new(
+                seed(),
+                Arc::clone(slow_ms),
+                Arc::clone(&self.flush_ms),
+                Arc::clone(&self.stalled),
+            ),
             http: Arc::clone(&self.http),
             bus_permissions: Arc::new(AllowAll),
             spans: Arc::new(NoSpans),
@@ -221,6 +273,7 @@ impl Machine {
             info: NodeInfo::default(),
             log_limits: self.config().log_limits,
         };
+        let clock = self.clock();
         let ports = RestorePorts {
             identity_disk: Arc::new(self.identity.clone()),
             log_disk: Arc::new(self.log.clone()),
@@ -229,10 +282,7 @@ impl Machine {
             entropy: Arc::new(SimulatedEntropy(Mutex::new(Random::new(
                 self.random.bits(),
             )))),
-            clock: Arc::new(SimulatedClock {
-                trace: self.trace.clone(),
-                ahead_ms: Arc::clone(&self.ahead_ms),
-            }),
+            clock,
         };
         let runtime = Builder::new_current_thread().build().unwrap();
         let restored = runtime.block_on(restore(file, new, ports, |_| {}));
@@ -275,6 +325,26 @@ impl Machine {
     pub(crate) fn lose_payloads(&mut self) {
         self.crash();
         self.payloads = MemoryDisk::default();
+        self.has_lost_files = true;
+    }
+
+    /// Takes a snapshot of the running machine's volume.
+    pub(crate) fn copy(&self) -> DiskCopy {
+        DiskCopy {
+            identity: copy_of(&self.identity),
+            log: copy_of(&self.log),
+            payloads: copy_of(&self.payloads),
+            stores: self.stores.durable_copy(),
+        }
+    }
+
+    /// Crashes the machine, which then restarts from a snapshot of its volume.
+    pub(crate) fn return_to(&mut self, copy: DiskCopy) {
+        self.crash();
+        self.trace.record(format_args!("restore {}", self.number));
+        (self.identity, self.log) = (copy.identity, copy.log);
+        (self.payloads, self.stores) = (copy.payloads, copy.stores);
+        self.votes = Votes::default();
         self.has_lost_files = true;
     }
 
@@ -412,12 +482,13 @@ fn config(number: usize, discovery: Discovery) -> Config {
 struct SimulatedClock {
     trace: Trace,
     ahead_ms: Arc<AtomicU64>,
+    step_ms: Arc<AtomicI64>,
 }
 
 impl Clock for SimulatedClock {
     fn unix_nanos(&self) -> u64 {
         let ms = self.trace.unix_ms() + self.ahead_ms.load(Ordering::Relaxed);
-        ms * 1_000_000
+        ms.saturating_add_signed(self.step_ms.load(Ordering::Relaxed)) * 1_000_000
     }
 
     fn monotonic_nanos(&self) -> u64 {

@@ -29,6 +29,7 @@ mod leases;
 mod machine;
 mod mail;
 mod market;
+mod mixtures;
 mod network;
 mod openings;
 mod operator;
@@ -64,6 +65,7 @@ pub(crate) const CLIENTS: u64 = 5;
 /// The default number of seeds.
 const SEEDS: u64 = 4;
 const SCENARIO_SEEDS: u64 = 2;
+const MIXTURE_SEEDS: u64 = 4;
 /// Each injected bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 20;
 /// The number of seeds that run concurrently, each in its own process.
@@ -103,6 +105,11 @@ fn seeds_of_accepted_work() {
 fn seeds_of_impairments() {
     let kinds = impairments::Impairment::ALL.len() as u64;
     play_seeds("seeds_of_impairments", kinds, impairments::run);
+}
+
+#[test]
+fn seeds_of_mixed_faults() {
+    play_seeds("seeds_of_mixed_faults", MIXTURE_SEEDS, mixtures::run);
 }
 
 /// Runs the calling test again in a process for each seed, where it calls `play`.

@@ -191,7 +191,7 @@ impl HttpClient for Proxy {
                 (Some(Fault::Reset), _) => return Err(HttpError::Connection("reset".to_owned())),
                 (Some(Fault::Unavailable), _) => (503, json!({})),
                 (Some(Fault::GatewayTimeout), _) => (504, json!({})),
-                (None, None) => (402, json!({})),
+                (None, None) => (402, json!({ "error": "declined" })),
                 (None, Some(answer)) => (200, answer),
             };
             Ok(HttpResponse {

@@ -20,12 +20,14 @@ use crate::backup::Backups;
 use crate::bug::Bug;
 use crate::client::{Client, LatestReads};
 use crate::deploys::Deploys;
+use crate::endings::Ending;
 use crate::faults::Faults;
 use crate::heirs::Heirs;
 use crate::leases::Leases;
 use crate::machine::Machine;
 use crate::mail::{self, Mail};
 use crate::market::{self, Market};
+use crate::mixtures::Mixture;
 use crate::network::Network;
 use crate::operator::{self, Operator};
 use crate::program;
@@ -65,6 +67,7 @@ pub(crate) struct World {
     /// The source of `Tally` and `Ledger`.
     script: &'static str,
     pub(crate) faults: Faults,
+    pub(crate) mixture: Option<Mixture>,
     pub(crate) splitter: Splitter,
     pub(crate) writers: Writers,
     /// Whether the run's ending has started, and whether it has made a replica diverge.
@@ -100,6 +103,24 @@ impl World {
     pub(crate) fn new(seed: u64, bug: Bug) -> Self {
         let mut random = Random::new(seed);
         let shape = Shape::new(seed, &mut random, bug);
+        Self::with_workload(seed, shape, random)
+    }
+
+    /// Creates a world in which every group has three replicas, so that it survives the restore of one.
+    pub(crate) fn with_mixture(seed: u64) -> Self {
+        let mut random = Random::new(seed);
+        let mut shape = Shape::new(seed, &mut random, Bug::None);
+        (shape.replicas, shape.distance_ms) = (NODES, 0);
+        (shape.opening, shape.ending) = (None, Ending::None);
+        shape.semantics = vm::semantics::LATEST;
+        let mixture = Mixture::new(Random::new(random.bits()));
+        let mut world = Self::with_workload(seed, shape, random);
+        world.mixture = Some(mixture);
+        world
+    }
+
+    fn with_workload(seed: u64, shape: Shape, random: Random) -> Self {
+        let bug = shape.bug;
         let mut world = Self::of_shape(shape, random, Trace::new());
         let is_current = shape.semantics == vm::semantics::LATEST;
         // The mailers and orders would finish during an opening, before any fault.
@@ -179,6 +200,7 @@ impl World {
             deploys: None,
             script: program::TREES,
             faults: Faults::new(random(), network.clone(), trace.clone(), shape),
+            mixture: None,
             splitter: Splitter::new(random(), trace.clone(), shape),
             writers,
             has_ended: false,
@@ -231,6 +253,11 @@ impl World {
     /// Runs all phases before the final checks.
     pub(crate) fn run(&mut self) {
         self.found();
+        if let Some(mut mixture) = self.mixture.take() {
+            self.mode = Mode::Opening;
+            mixture.prepare(self);
+            self.mixture = Some(mixture);
+        }
         let shop = self.shop.take();
         shop.iter().for_each(|shop| shop.open(self));
         self.shop = shop;
@@ -257,6 +284,9 @@ impl World {
             market.note_end_of_faults();
         }
         self.mode = Mode::Healed;
+        if self.mixture.is_some() {
+            Mixture::heal(&self.machines);
+        }
         self.faults.heal(self.now_ms, &mut self.machines);
         self.wait_for_clients();
         self.until("the deploy is done", |world| {
@@ -371,6 +401,9 @@ impl World {
             }
             Mode::Faulty => {
                 self.faults.step(self.now_ms, &mut self.machines);
+                if let Some(mixture) = &mut self.mixture {
+                    mixture.step(self.now_ms, &mut self.machines, &mut self.faults);
+                }
                 self.operator.step(&self.machines);
                 self.shop
                     .iter_mut()

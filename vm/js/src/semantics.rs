@@ -80,5 +80,7 @@ predicates! {
         reports_unfinished_work,
         /// A step can stop at its request: errors record who has made them, and a decision can apply to a held reply.
         stops_at_requests,
+        /// The system group records the starts of nodes, and that an operator has confirmed their clocks.
+        records_starts,
     }
 }

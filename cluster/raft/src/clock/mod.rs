@@ -1,13 +1,16 @@
 //! Computes shard time, the timestamp that a leader puts on each log entry.
 //!
 //! Shard time never goes backwards or stops, even across restarts and leader changes. Once peers have reported, it is
-//! at most `clock_ahead_max_ms` ahead of the median of their clocks. A single node uses its own clock.
+//! at most `clock_ahead_max_ms` ahead of the median of their clocks. A single node uses its own clock. All of these
+//! are [`steady`] clocks, which ignore large steps.
 
 pub mod peers;
 pub mod slew;
+mod steady;
 pub mod test_clock;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use cluster::SystemState;
@@ -18,13 +21,15 @@ use crate::ports::Clock;
 use crate::types::NodeId;
 use peers::{Offset, PeerClocks, median, offset, wall};
 use slew::{Base, Nanos};
+pub(crate) use steady::ClockStanding;
+use steady::{STEP_MAX, SteadyClock, agree};
 use test_clock::TestClock;
+
+/// The error code of a wrong clock.
+pub const CLOCK_WRONG: &str = "E-clock-wrong";
 
 /// How long the range of trusted clock values is cached, so that a timestamp need not scan all peers' clocks.
 const BOUNDS_TTL: Nanos = 50_000_000;
-
-/// How long a starting node waits for a peer's report before it trusts its own clock.
-const ALONE_AFTER: Nanos = 5_000_000_000;
 
 /// The range around the cluster's median clock within which the local wall clock is trusted.
 #[derive(Debug, Clone, Copy)]
@@ -39,14 +44,24 @@ struct Bounds {
 pub struct NodeTime {
     clock: Arc<dyn Clock>,
     local: NodeId,
-    started_at: Nanos,
     silent_after: Nanos,
+    steady: Mutex<SteadyClock>,
     peers: Mutex<PeerClocks>,
+    /// The step that each peer ignores.
+    steps_ms: Mutex<BTreeMap<NodeId, i64>>,
+    /// The latest timestamp in any local group.
+    latest_ms: AtomicU64,
     bounds: Mutex<Option<Bounds>>,
     states: OnceLock<watch::Receiver<Arc<SystemState>>>,
     /// Whether the local clock is skewed beyond the limit.
     is_wrong: AtomicBool,
     test_clock: OnceLock<Arc<TestClock>>,
+}
+
+impl std::fmt::Debug for NodeTime {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "NodeTime(node {})", self.local)
+    }
 }
 
 impl NodeTime {
@@ -58,7 +73,12 @@ impl NodeTime {
         silent_after: std::time::Duration,
     ) -> Arc<Self> {
         Arc::new(Self {
-            started_at: clock.monotonic_nanos(),
+            steady: Mutex::new(SteadyClock::new(offset(
+                clock.unix_nanos(),
+                clock.monotonic_nanos(),
+            ))),
+            steps_ms: Mutex::default(),
+            latest_ms: AtomicU64::new(0),
             clock,
             local,
             silent_after: silent_after.as_nanos() as Nanos,
@@ -92,10 +112,67 @@ impl NodeTime {
         self.is_wrong.store(is_wrong, Ordering::Relaxed);
     }
 
-    /// Returns the local wall clock, as reported to peers.
+    fn machine(&self, monotonic: Nanos) -> Offset {
+        offset(self.clock.unix_nanos(), monotonic)
+    }
+
+    fn own(&self, monotonic: Nanos) -> Offset {
+        self.steady.lock().follow(self.machine(monotonic))
+    }
+
+    /// Returns the local wall clock without its large steps, as reported to peers.
     #[must_use]
     pub fn wall(&self) -> Nanos {
-        self.clock.unix_nanos()
+        let monotonic = self.clock.monotonic_nanos();
+        wall(self.own(monotonic), monotonic)
+    }
+
+    pub(crate) fn standing(&self) -> ClockStanding {
+        let machine = self.machine(self.clock.monotonic_nanos());
+        self.steady.lock().standing(machine)
+    }
+
+    /// Records the standing in a member's report, whose clock is `wall`.
+    pub(crate) fn record_standing(&self, node: NodeId, wall: Nanos, standing: ClockStanding) {
+        let peer = offset(wall, self.clock.monotonic_nanos());
+        self.steady.lock().observe_peer(peer, standing);
+        self.steps_ms.lock().insert(node, standing.step_ms);
+    }
+
+    /// Returns the cluster's time in Unix milliseconds, which is never before a timestamp that this node has applied.
+    #[must_use]
+    pub fn cluster_ms(&self) -> u64 {
+        let target = self.target(self.clock.monotonic_nanos());
+        let target_ms = target.unwrap_or_else(|| self.wall()) / 1_000_000;
+        target_ms.max(self.latest_ms.load(Ordering::Relaxed))
+    }
+
+    /// Describes a large difference between this machine's clock and the cluster's time.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let step_ms = self.standing().step_ms;
+        if step_ms != 0 {
+            let difference = describe(step_ms);
+            return Some(format!(
+                "{CLOCK_WRONG}: its clock is {difference} the cluster's time, which ignores the jump"
+            ));
+        }
+        let lead_ms = self.lead(self.clock.monotonic_nanos()) / 1_000_000;
+        (lead_ms > 0).then(|| {
+            let difference = describe(lead_ms as i64);
+            format!("{CLOCK_WRONG}: the cluster's time is {difference} the clocks, and runs slow until they have caught up")
+        })
+    }
+
+    /// Returns how far a timestamp is ahead of the median clock, if that is far.
+    fn lead(&self, monotonic: Nanos) -> Offset {
+        let latest = offset(
+            self.latest_ms
+                .load(Ordering::Relaxed)
+                .saturating_mul(1_000_000),
+            monotonic,
+        );
+        let lead = latest - self.bounds(monotonic).median;
+        if lead > STEP_MAX { lead } else { 0 }
     }
 
     /// Returns the wall clock in milliseconds, clamped to the allowed skew around the cluster's median. Messages are
@@ -118,13 +195,13 @@ impl NodeTime {
         }
     }
 
-    /// Returns how far the local clock is ahead of the median, and the allowed skew. Returns `None` while waiting for
+    /// Returns how far the machine's clock is ahead of the median, and the allowed skew. Returns `None` while waiting for
     /// the first report.
     #[must_use]
     pub fn ahead(&self) -> Option<(Offset, Offset)> {
         let monotonic = self.clock.monotonic_nanos();
         let bounds = self.compute(monotonic);
-        let own = offset(self.clock.unix_nanos(), monotonic);
+        let own = self.machine(monotonic);
         bounds
             .trusted
             .map(|(low, high)| (own - bounds.median, (high - low) / 2))
@@ -137,14 +214,15 @@ impl NodeTime {
         let since = monotonic.saturating_sub(self.silent_after);
         let own = self.peers.lock().offsets(since, |other| other == node);
         let median = self.bounds(monotonic).median;
-        own.first().map(|offset| offset - median)
+        let step_ms = self.steps_ms.lock().get(&node).copied().unwrap_or(0);
+        own.first()
+            .map(|offset| offset + Offset::from(step_ms) * 1_000_000 - median)
     }
 
     /// Returns the wall clock, clamped to the allowed skew around the cluster's median.
     fn target(&self, monotonic: Nanos) -> Option<Nanos> {
         let (low, high) = self.bounds(monotonic).trusted?;
-        let own = offset(self.clock.unix_nanos(), monotonic);
-        Some(wall(own.clamp(low, high), monotonic))
+        Some(wall(self.own(monotonic).clamp(low, high), monotonic))
     }
 
     fn bounds(&self, monotonic: Nanos) -> Bounds {
@@ -165,15 +243,25 @@ impl NodeTime {
             || cluster::system::SystemSettings::default().clock_ahead_max_ms,
             |state| state.settings.clock_ahead_max_ms,
         );
+        let count = members.map_or(0, BTreeMap::len);
+        let (mut steady, machine) = (self.steady.lock(), self.machine(monotonic));
         let since = monotonic.saturating_sub(self.silent_after);
         let mut peers = self.peers.lock();
+        if let Some(state) = state.as_ref().filter(|_| count > 0)
+            && steady.observe_confirmations(state.clock_confirmations, machine)
+        {
+            *peers = PeerClocks::default();
+        }
         peers.prune(since);
-        let others = peers.offsets(since, is_member);
+        let mut others = peers.offsets(since, is_member);
         drop(peers);
-        let has_others = members.is_some_and(|all| all.len() > 1);
-        let is_early = monotonic.saturating_sub(self.started_at) < ALONE_AFTER;
-        let waits = has_others && others.is_empty() && is_early;
-        let own = offset(self.clock.unix_nanos(), monotonic);
+        let own = steady.follow(machine);
+        let agreeing = others.iter().filter(|other| agree(**other, own)).count();
+        steady.is_settled |= count > 0 && 2 * (1 + agreeing) > count;
+        let waits = count > 1 && others.is_empty() && !steady.is_settled;
+        // A peer that has just started may not have taken over the cluster's time yet.
+        others.retain(|other| !steady.is_settled || agree(*other, own));
+        drop(steady);
         let median = median(own, others);
         let most = Offset::from(ahead_max_ms) * 1_000_000;
         let bounds = Bounds {
@@ -184,6 +272,19 @@ impl NodeTime {
         *self.bounds.lock() = Some(bounds);
         bounds
     }
+}
+
+fn describe(ahead_ms: i64) -> String {
+    let seconds = ahead_ms.unsigned_abs() / 1_000;
+    let (count, unit) = match seconds {
+        ..7_200 => (seconds, "seconds"),
+        7_200..172_800 => ((seconds + 1_800) / 3_600, "hours"),
+        _ => ((seconds + 43_200) / 86_400, "days"),
+    };
+    format!(
+        "{count} {unit} {}",
+        if ahead_ms > 0 { "ahead of" } else { "behind" }
+    )
 }
 
 /// The source of one raft group's entry timestamps on this node. It never goes backwards.
@@ -210,6 +311,8 @@ impl ShardTime {
     pub fn observe(&self, time_ms: u64) {
         if let Some(clock) = self.test_clock() {
             clock.advance_to(time_ms);
+        } else {
+            self.node.latest_ms.fetch_max(time_ms, Ordering::Relaxed);
         }
         let time = time_ms.saturating_mul(1_000_000);
         let mut base = self.base.lock();
@@ -229,7 +332,7 @@ impl ShardTime {
         let mut base = self.base.lock();
         // A group without a previous timestamp has to start from the local clock.
         let target = match base.time {
-            0 => target.or_else(|| Some(self.node.clock.unix_nanos())),
+            0 => target.or_else(|| Some(self.node.wall())),
             _ => target,
         };
         *base = base.advance(monotonic, target);

@@ -92,20 +92,49 @@ fn a_single_node_goes_by_its_own_clock() {
     assert_eq!(shard.now_ms(), START_MS);
     hands.advance(700);
     assert_eq!(shard.now_ms(), START_MS + 700);
-    hands.set(START_MS + HOUR_MS - 100);
+    hands.set(START_MS + 30_000 - 100);
     hands.advance(100);
     assert_eq!(
         shard.now_ms(),
-        START_MS + HOUR_MS,
+        START_MS + 30_000,
         "a corrected clock is followed"
     );
     hands.set(START_MS);
     hands.advance(8_000);
-    assert_eq!(
-        shard.now_ms(),
-        START_MS + HOUR_MS + 7_000,
-        "slower, not back"
+    assert_eq!(shard.now_ms(), START_MS + 37_000, "slower, not back");
+}
+
+#[test]
+fn a_large_step_is_ignored_and_reported_while_it_lasts() {
+    for (stepped_ms, report) in [
+        (START_MS + 8_760 * HOUR_MS, "365 days ahead"),
+        (START_MS - 5 * HOUR_MS, "5 hours behind"),
+    ] {
+        let hands = ManualClock::at(START_MS);
+        let node = node(&hands, 1);
+        let shard = ShardTime::new(Arc::clone(&node));
+        assert_eq!(shard.now_ms(), START_MS);
+        hands.set(stepped_ms);
+        hands.advance(3_000);
+        assert_eq!([shard.now_ms(), node.cluster_ms()], [START_MS + 3_000; 2]);
+        assert!(node.problem().unwrap().contains(report));
+        hands.set(START_MS + 3_000);
+        assert_eq!(node.problem(), None);
+    }
+}
+
+#[test]
+fn a_restarted_node_takes_the_time_of_a_running_one_even_against_the_majority() {
+    let (running, restarted) = (
+        ManualClock::at(START_MS),
+        ManualClock::at(START_MS + HOUR_MS),
     );
+    let (running, node) = (node(&running, 1), node(&restarted, 3));
+    assert_eq!(running.cluster_ms(), START_MS);
+    node.record_standing(2, running.wall(), running.standing());
+    node.record_peer_clock(2, running.wall());
+    node.record_peer_clock(3, restarted.wall_ms() * MS);
+    assert_eq!(node.cluster_ms(), START_MS);
 }
 
 #[test]
@@ -188,15 +217,12 @@ fn a_new_leader_continues_from_the_last_stamp() {
 }
 
 #[test]
-fn after_some_silence_a_member_goes_by_its_own_clock() {
+fn a_member_that_has_heard_nobody_never_trusts_its_clock() {
     let hands = ManualClock::at(START_MS + HOUR_MS);
-    let node = node(&hands, 2);
-    let shard = ShardTime::new(node);
+    let shard = ShardTime::new(node(&hands, 2));
     shard.observe(START_MS);
-    hands.advance(4_000);
-    assert_eq!(shard.now_ms(), START_MS + 4_000);
-    hands.advance(4_000);
-    assert_eq!(shard.now_ms(), hands.wall_ms());
+    hands.advance(60_000);
+    assert_eq!(shard.now_ms(), START_MS + 60_000);
 }
 
 #[test]

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::timing::Timing;
 use crate::replication::Network;
+use crate::replication::campaign::Campaign;
 use crate::replication::lease_guard::LeaseGuard;
 use crate::replication::leases::{Contact, Lease};
 use crate::replication::messages::ReplicaAddress;
@@ -29,6 +30,7 @@ pub(super) struct Elections {
     pub(super) timing: Timing,
     pub(super) lease: Arc<Lease>,
     pub(super) lease_guard: LeaseGuard,
+    pub(super) campaign: Arc<Campaign>,
 }
 
 /// The timer's state since the replica's vote last changed.
@@ -175,7 +177,8 @@ impl Elections {
         }
         round.stood_at = Some(Instant::now());
         round.timeout = self.vary_timeout(round.began_at.elapsed().as_nanos());
-        if self.network.repairs.is_running(self.address) {
+        let own = ReplicaId::new(self.network.endpoint.local, self.address.number());
+        if self.network.repairs.is_running(self.address) || self.campaign.backs_rival_of(own) {
             return Ok(());
         }
         self.raft.trigger().elect(!candidacy.is_sole_voter).await

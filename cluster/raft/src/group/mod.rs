@@ -33,12 +33,13 @@ use tokio::task::JoinHandle;
 use crate::errors::{GroupError, ProposeError};
 use crate::limits::TRANSFER_LAG_MAX;
 use crate::payloads::Claim;
-use crate::replication::Network;
+use crate::replication::campaign::Campaign;
 use crate::replication::client::Clients;
 use crate::replication::commit_notices::Awaited;
 use crate::replication::lease_guard::LeaseGuard;
 use crate::replication::leases::Lease;
 use crate::replication::messages::ReplicaAddress;
+use crate::replication::{Member, Network};
 use crate::state_machine::host::{Host, Raft, StateMachine};
 use crate::types::{Config, EntryData, NodeId, ReplicaId, units};
 use elections::Elections;
@@ -116,11 +117,12 @@ impl Group {
         let id = address.group();
         let own = ReplicaId::new(network.endpoint.local, address.number());
         let vote = log.get_log_reader().await.read_vote().await;
-        let vote = vote.map_err(|error| GroupError::Stopped {
+        let unreadable = |error: std::io::Error| GroupError::Stopped {
             group: id,
             reason: error.to_string(),
-        })?;
-        let lease_guard = LeaseGuard::of(vote, own, timing.lease_guard);
+        };
+        let last = log.get_log_state().await.map_err(unreadable)?.last_log_id;
+        let lease_guard = LeaseGuard::of(vote.map_err(unreadable)?, last, own, timing.lease_guard);
         let config = timing.raft_config(id);
         let awaited = Awaited::default();
         let clients = Clients::new(Arc::clone(network), address, awaited.clone());
@@ -129,17 +131,24 @@ impl Group {
         let raft = Raft::new(own, Arc::new(config), clients, log, machine)
             .await
             .map_err(|error| stopped(id, &error))?;
-        let lease = Arc::new(Lease::new(timing.long_lease()));
-        let leases = (Arc::clone(&lease), lease_guard);
-        network.attach(address, raft.clone(), Arc::clone(&host), leases);
+        let silence_max = Duration::from_millis(timing.election_timeout_min_ms);
+        let member = Member {
+            raft: raft.clone(),
+            host: Arc::clone(&host),
+            lease: Arc::new(Lease::new(timing.long_lease())),
+            lease_guard,
+            campaign: Arc::new(Campaign::new(silence_max)),
+        };
         let elections = Elections {
             raft: raft.clone(),
             network: Arc::clone(network),
             address,
             timing: timing.clone(),
-            lease,
+            lease: Arc::clone(&member.lease),
             lease_guard,
+            campaign: Arc::clone(&member.campaign),
         };
+        network.attach(address, member);
         let share = Share::new(Arc::clone(retention), id);
         let sender = Arc::clone(network);
         let mark = move |metrics: &mut Metrics| sender.mark_receivers(id, metrics);
@@ -157,7 +166,7 @@ impl Group {
             host,
             network: Arc::clone(network),
             awaited,
-            silence_max: Duration::from_millis(timing.election_timeout_min_ms),
+            silence_max,
             read_lease: timing.read_lease,
             read_wait: timing.long_lease(),
             lease_guard,

@@ -5,14 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clock::NodeTime;
 use crate::clock::peers::Offset;
+use crate::clock::{CLOCK_WRONG, NodeTime};
 use crate::heartbeat::ReportTrigger;
 use crate::leadership::transfer::{self, ClockRequirement};
 use crate::routing::Router;
-
-/// The error code that a node logs when its clock is skewed.
-pub const CLOCK_WRONG: &str = "E-clock-wrong";
 
 /// The number of consecutive checks required to declare the clock skewed, or correct again.
 const CONFIRMATIONS: u32 = 3;

@@ -151,6 +151,11 @@ impl HeartbeatBoard {
         }
     }
 
+    /// Returns whether a report comes from another node, and not from one of another cluster with the same name.
+    pub(super) fn is_peer(&self, report: &Report) -> bool {
+        report.node != self.local && self.state.lock().cluster == Some(report.cluster)
+    }
+
     pub(super) fn record_progress(&self, node: NodeId, progress: Progress) {
         self.state.lock().progress.insert(node, progress);
     }

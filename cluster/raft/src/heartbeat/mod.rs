@@ -6,6 +6,7 @@
 mod board;
 mod log_ends;
 mod report;
+mod standing;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,8 @@ pub(crate) use report::agreed;
 pub use report::{
     Health, Heartbeat, Progress, Removal, Report, Seeking, ShardReport, SystemReport, Weight,
 };
+
+pub(crate) use standing::{FlushMark, Flushes, Remembered, Standing};
 
 /// Triggers an early status report from this node. Clones share the trigger.
 #[derive(Debug, Clone, Default)]
@@ -56,11 +59,14 @@ impl Drop for HeartbeatListener {
 }
 
 /// Subscribes to the heartbeats of all nodes. Reports older than `silent_after` are ignored when looking up leaders.
-pub async fn listen(
+///
+/// `compare` gets each report before the board shows it.
+pub(crate) async fn listen(
     endpoint: &Endpoint,
     silent_after: Duration,
     time: Arc<NodeTime>,
     own: Process,
+    compare: impl Fn(&Report, Option<&Flushes>) + Send + 'static,
 ) -> Result<HeartbeatListener, BusError> {
     let pattern = endpoint.subjects.hello().pattern();
     let bus = &endpoint.buses.control;
@@ -71,6 +77,7 @@ pub async fn listen(
         Arc::clone(&board),
         Arc::clone(&votes),
         subscription,
+        compare,
     ));
     Ok(HeartbeatListener { board, votes, task })
 }
@@ -79,13 +86,21 @@ async fn receive(
     board: Arc<HeartbeatBoard>,
     votes: Arc<QuarantineVotes>,
     mut subscription: Subscription,
+    compare: impl Fn(&Report, Option<&Flushes>),
 ) {
     while let Some(message) = subscription.receive().await {
         match decode(&message.payload) {
             Ok((heartbeat, health)) => {
                 // Votes first: a replica that is seen past an entry without a vote counts as having run its turns.
                 if let Heartbeat::Report(report) = &heartbeat {
-                    let (own_votes, progress) = decode_trailer(&message.payload);
+                    let (own_votes, progress, standing) = decode_trailer(&message.payload);
+                    compare(report, standing.as_ref().map(|it| &it.flushes));
+                    if board.is_peer(report) {
+                        let clock = standing.map(|it| it.clock).unwrap_or_default();
+                        board
+                            .time()
+                            .record_standing(report.node, report.clock, clock);
+                    }
                     votes.record(report.node, own_votes);
                     board.record_progress(report.node, progress);
                 }
@@ -104,31 +119,31 @@ fn decode(payload: &[u8]) -> Result<(Heartbeat, Option<Health>), encoding::WireE
     }
 }
 
-/// Decodes the votes and the progress that follow a report's health. Both are absent while all is well.
-fn decode_trailer(payload: &[u8]) -> (Vec<QuarantineVote>, Progress) {
-    if let Ok((_, _, votes, progress)) = encoding::decode::<(Heartbeat, Health, _, _)>(payload) {
-        return (votes, progress);
+/// Decodes what follows a report's health. Earlier releases send less, and nothing while all is well.
+fn decode_trailer(payload: &[u8]) -> (Vec<QuarantineVote>, Progress, Option<Standing>) {
+    if let Ok((_, _, votes, progress, standing)) =
+        encoding::decode::<(Heartbeat, Health, _, _, _)>(payload)
+    {
+        return (votes, progress, Some(standing));
     }
-    let older = encoding::decode::<(Heartbeat, Health, Vec<QuarantineVote>)>(payload);
-    let votes = older.map(|(_, _, votes)| votes).unwrap_or_default();
-    (votes, Progress::default())
+    let older = encoding::decode::<(Heartbeat, Health, Vec<QuarantineVote>, Progress)>(payload);
+    let (votes, progress) = older
+        .map(|(_, _, votes, progress)| (votes, progress))
+        .unwrap_or_default();
+    (votes, progress, None)
 }
 
-/// Sends this node's report, health, quarantine votes and progress to all nodes.
+/// Sends this node's report and all that belongs to it to all nodes.
 pub(crate) async fn report(
     endpoint: &Endpoint,
     report: Report,
     health: Health,
     votes: Vec<QuarantineVote>,
     progress: Progress,
+    standing: Standing,
 ) {
-    let report = Heartbeat::Report(report);
-    let payload = if votes.is_empty() && progress == Progress::default() {
-        encoding::encode(&(report, health))
-    } else {
-        encoding::encode(&(report, health, votes, progress))
-    };
-    publish(endpoint, payload).await;
+    let message = (Heartbeat::Report(report), health, votes, progress, standing);
+    publish(endpoint, encoding::encode(&message)).await;
 }
 
 /// Broadcasts a heartbeat, best effort.

@@ -96,7 +96,7 @@ impl Health {
     }
 }
 
-/// A node's progress, sent last in the message of its [`Report`], unless it is the default.
+/// A node's progress, sent in the message of its [`Report`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// The length of its longest current or recent stall.

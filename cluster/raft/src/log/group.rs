@@ -1,6 +1,6 @@
 //! Implements openraft's log storage for one group on the node's shared log.
 //!
-//! Appends and votes complete only after their flush. Truncations and purges take effect immediately and become durable
+//! Appends and new votes complete only after their flush. Truncations and purges take effect immediately and become durable
 //! with the next flush, which precedes any later acknowledgement. Reads for replication are limited in size.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -202,6 +202,13 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for GroupLog<R> {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        // Learning that its candidate has won promises nothing new, and openraft would stand still during the flush.
+        let known = self.read_vote().await?;
+        if vote.committed && known.is_some_and(|it| it.leader_id == vote.leader_id) {
+            return Ok(self
+                .log
+                .save_vote(self.group, encode_vote(vote), Box::new(drop))?);
+        }
         let (sender, flushed) = oneshot::channel();
         let done = Box::new(move |outcome| {
             // The vote is saved even if the caller is gone.

@@ -312,6 +312,12 @@ impl Log {
         (state.is_writing || !state.queue.is_empty()).then_some(state.statistics.flushes)
     }
 
+    /// Returns the number of writes that the log has flushed since it was created.
+    #[must_use]
+    pub fn flushed_writes(&self) -> u64 {
+        self.shared.lock().flushed_batch
+    }
+
     /// Makes the writer finish the queued requests and stop. Later requests fail with `Closed`.
     pub fn close(&self) {
         self.shared.lock().closing = true;

@@ -296,6 +296,7 @@ fn assemble(
     state.files.next_sequence = next_sequence(names, &found);
     state.files.spares = spares(names);
     state.groups = scan.replay.groups;
+    state.flushed_batch = scan.batch.unwrap_or(0);
     disk.sync_directory()
         .map_err(|cause| LogError::io("flushing", "the log directory", &cause))?;
     let fits = |segment: &SegmentFile| {

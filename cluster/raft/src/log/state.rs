@@ -73,6 +73,8 @@ pub(super) struct State {
     pub(super) shortage: Option<LogError>,
     pub(super) closing: bool,
     pub(super) statistics: LogStatistics,
+    /// The number of the last flushed batch.
+    pub(super) flushed_batch: u64,
     next_ticket: u32,
 }
 

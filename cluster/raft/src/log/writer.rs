@@ -416,6 +416,7 @@ impl LogWriter {
         for ((moved, _), location) in batch.moves.iter().zip(batch_locations.moves) {
             state.locate_moved(moved, location);
         }
+        state.flushed_batch = self.batch;
         state.statistics.flushes += 1;
         state.statistics.requests += batch.requests.len() as u64;
         state.statistics.entries_moved += batch.moves.len() as u64;

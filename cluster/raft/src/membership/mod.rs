@@ -2,5 +2,6 @@
 
 pub(crate) mod announce;
 pub mod discovery;
+pub(crate) mod incarnation;
 pub(crate) mod join;
 pub mod rivals;

@@ -115,7 +115,14 @@ impl Groups {
         self.router().endpoint.local
     }
 
-    /// Returns how often this node has started. Sequence numbers of client requests include it, to stay unique.
+    /// Returns the first sequence number for client requests. It is random, so that their ids are new even if the whole
+    /// cluster has returned to an earlier state, and this node repeats an incarnation.
+    #[must_use]
+    pub fn first_sequence(&self) -> u64 {
+        (self.router().board.own().number >> 33 << 32) + 1
+    }
+
+    /// Returns a number that increases with every start of this node. Client requests include it.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.inner.parts.identity_store.incarnation()
@@ -131,6 +138,12 @@ impl Groups {
     #[must_use]
     pub fn wall_ms(&self) -> u64 {
         self.router().board.time().trusted_ms()
+    }
+
+    /// Returns the cluster's clock, for decisions that neither a test clock nor a wrong local one may affect.
+    #[must_use]
+    pub fn clock(&self) -> Arc<crate::clock::NodeTime> {
+        Arc::clone(self.router().board.time())
     }
 
     /// Returns the cluster's bus subjects.

@@ -12,7 +12,7 @@ use super::config::Config;
 use super::error::StartError;
 use super::ports::Ports;
 use crate::clock::NodeTime;
-use crate::heartbeat::{self, HeartbeatListener, Process};
+use crate::heartbeat::{self, Flushes, HeartbeatListener, Process, Report};
 use crate::log::{Log, LogConfig, LogThreads};
 use crate::membership::discovery::Discovery;
 use crate::membership::join;
@@ -21,6 +21,7 @@ use crate::ports::blocking;
 use crate::records::identity::{Identity, IdentityError, IdentityFile, IdentityStore};
 use crate::records::incarnations::Incarnations;
 use crate::replication::Network;
+use crate::replication::flush_marks::FlushMarks;
 use crate::replication::repairs::Repairs;
 use crate::replication::server::{self, Server};
 use crate::rpc::Endpoint;
@@ -43,7 +44,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let identity = identify(config, ports, &file)?;
     let identity_store = IdentityStore::new(file, identity);
     let identity = identity_store.change(|identity| {
-        identity.begin_incarnation(ports.clock.unix_ms());
+        identity.incarnation += 1;
         identity.clone()
     })?;
     let log_config = LogConfig {
@@ -61,18 +62,20 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         .startup
         .progress
         .wait_for("connecting to the bus".to_owned());
-    let network = connect(config, ports, identity.node).await?;
+    let own = Process {
+        incarnation: identity.incarnation,
+        number: ports.entropy.number(),
+    };
+    let network = connect(config, ports, &log, identity.node, own).await?;
     let silent_after = Duration::from_millis(config.cluster_limits.silent_ms);
     let clock = Arc::clone(&ports.clock);
     let time = NodeTime::new(clock, identity.node, silent_after);
     if let Some(clock) = &config.test_clock {
         time.use_test_clock(Arc::clone(clock));
     }
-    let own = Process {
-        incarnation: identity.incarnation,
-        number: ports.entropy.number(),
-    };
-    let heartbeats = heartbeat::listen(&network.endpoint, silent_after, time, own).await?;
+    let marks = Arc::clone(&network.flush_marks);
+    let compare = move |report: &Report, flushes: Option<&Flushes>| marks.compare(report, flushes);
+    let heartbeats = heartbeat::listen(&network.endpoint, silent_after, time, own, compare).await?;
     let server = server::serve(&network).await?;
     Ok(Prepared {
         identity_store,
@@ -88,7 +91,9 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
 async fn connect(
     config: &Config,
     ports: &Ports,
+    log: &Log,
     local: NodeId,
+    own: Process,
 ) -> Result<Arc<Network>, StartError> {
     let mut timing = config.timing.network.clone();
     // A higher threshold than the log's would refuse work while the node reports free space.
@@ -113,13 +118,16 @@ async fn connect(
         endpoint: Arc::clone(&endpoint),
     };
     let (disk, stores) = (Arc::clone(&ports.identity_disk), Arc::clone(&ports.stores));
-    let repairs = Repairs::open(disk, stores, local).map_err(IdentityError::Io)?;
+    let repairs =
+        Arc::new(Repairs::open(Arc::clone(&disk), stores, local).map_err(IdentityError::Io)?);
+    let marks = FlushMarks::open(disk, log.clone(), Arc::clone(&repairs), local, own.number);
     Ok(Network::new(
         endpoint,
         timing,
         spool_disk,
         Arc::new(payloads),
-        Arc::new(repairs),
+        repairs,
+        Arc::new(marks),
     ))
 }
 

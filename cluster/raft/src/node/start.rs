@@ -18,9 +18,9 @@ use super::prepare::prepare;
 use super::recovery::{RecoveryError, SystemRecovery};
 use super::requests::RequestHandler;
 use super::tasks::{Running, Tasks};
-use crate::membership::announce;
 use crate::membership::discovery::{Bootstrap, Discovery};
 use crate::membership::join::{self, JoinMode, Joining};
+use crate::membership::{announce, incarnation};
 use crate::placement;
 use crate::replicas::{log_ends, report, system_recovery};
 use crate::rpc::{self, CallHandler};
@@ -56,6 +56,7 @@ pub(super) async fn start(
         _server: prepared.server,
         heartbeats: prepared.heartbeats,
         threads: prepared.threads,
+        flush_marks: Arc::clone(&prepared.network.flush_marks),
     };
     match serve(&config, ports, &parts, &mut running.tasks).await {
         Ok(()) => Ok((parts, running)),
@@ -105,6 +106,7 @@ async fn participate(
         founding.clone(),
     ));
     tasks.spawn(report::run(Arc::clone(&parts.reporter)));
+    tasks.spawn(Arc::clone(&parts.opener.network.flush_marks).keep());
     tasks.spawn(log_ends::run(Arc::clone(&parts.replicas)));
     let recovery = SystemRecovery {
         system: Arc::clone(&parts.system),
@@ -125,7 +127,18 @@ async fn participate(
         progress: &config.startup.progress,
     };
     joining.finish().await?;
+    // The replicas need no incarnation, and their groups may lack a quorum without them.
     parts.replicas.reconcile().await;
+    if !incarnation::begin(router, identity_store).await? {
+        if !router.states.borrow().semantics.records_starts() {
+            let now_ms = router.board.time().trusted_ms();
+            identity_store.change(|identity| identity.raise_incarnation_to_clock(now_ms))?;
+        }
+        tasks.spawn(incarnation::begin_later(
+            Arc::clone(router),
+            Arc::clone(identity_store),
+        ));
+    }
     parts.reporter.serve();
     tasks.watch(parts);
     let announcement = announce::Announcement {

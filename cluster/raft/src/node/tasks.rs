@@ -14,6 +14,7 @@ use crate::membership::rivals;
 use crate::placement::{moves, splits};
 use crate::ports::blocking;
 use crate::replicas::{quarantine, reconcile};
+use crate::replication::flush_marks::FlushMarks;
 use crate::replication::server::Server;
 use crate::routing::Router;
 use crate::rpc::RpcServer;
@@ -25,6 +26,7 @@ pub(super) struct Running {
     pub(super) _server: Server,
     pub(super) heartbeats: HeartbeatListener,
     pub(super) threads: LogThreads,
+    pub(super) flush_marks: Arc<FlushMarks>,
 }
 
 impl Running {
@@ -37,6 +39,7 @@ impl Running {
         let groups = locals.iter().map(|local| local.group.clone());
         let all: Vec<Group> = groups.chain(system).collect();
         join_all(all.iter().map(Group::close)).await;
+        self.flush_marks.save().await;
         // Closing waits for the log's writer, so it must not block a thread of the async runtime.
         let closed = blocking::run(move || self.threads.close()).await;
         if closed.is_err() {

@@ -1,15 +1,16 @@
 //! The ports for clocks and randomness, with their system implementations. Every time or random value that enters a log
 //! comes from these.
 
-use std::sync::OnceLock;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use rustix::time::ClockId;
 
 /// The clocks of a machine.
 pub trait Clock: Send + Sync + 'static {
     /// Returns the wall clock in Unix nanoseconds. It can be adjusted, so it may go backwards.
     fn unix_nanos(&self) -> u64;
 
-    /// Returns nanoseconds since an arbitrary point in this process. Never goes backwards.
+    /// Returns nanoseconds since an arbitrary point. It never goes backwards, and also counts while the machine sleeps.
     fn monotonic_nanos(&self) -> u64;
 
     /// Returns the wall clock in Unix milliseconds.
@@ -42,8 +43,12 @@ impl Clock for SystemClock {
     }
 
     fn monotonic_nanos(&self) -> u64 {
-        static START: OnceLock<Instant> = OnceLock::new();
-        START.get_or_init(Instant::now).elapsed().as_nanos() as u64
+        #[cfg(target_os = "linux")]
+        let id = ClockId::Boottime;
+        #[cfg(not(target_os = "linux"))]
+        let id = ClockId::Monotonic;
+        let time = rustix::time::clock_gettime(id);
+        time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
     }
 }
 

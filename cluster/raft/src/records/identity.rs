@@ -73,14 +73,11 @@ impl Identity {
         }
     }
 
-    /// Begins a new incarnation.
-    ///
-    /// A counter alone would repeat a number if the data directory is restored from an earlier copy. Shards would then take
-    /// this node's new requests for duplicates of its earlier ones, drop them, and return the replies of those.
-    pub(crate) fn begin_incarnation(&mut self, now_ms: u64) {
+    /// Stands in for the system group during an upgrade, in case the data directory is restored from an earlier copy.
+    pub(crate) fn raise_incarnation_to_clock(&mut self, now_ms: u64) {
         let seconds = now_ms.saturating_sub(INCARNATION_EPOCH_MS) / 1000;
         let from_clock = seconds.min(CLOCK_INCARNATION_MAX.into()) as u32;
-        self.incarnation = from_clock.max(self.incarnation + 1);
+        self.incarnation = from_clock.max(self.incarnation);
     }
 
     /// Leaves an empty cluster. The next start discards the node's data, and joins an existing cluster.

@@ -1,4 +1,4 @@
-//! Broadcasts where this node's logs end while their groups may need a recovery.
+//! Broadcasts where this node's logs end while their groups may need a recovery, or have a restored replica.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +14,7 @@ use crate::routing::Router;
 pub(crate) async fn run(replicas: Arc<Replicas>) {
     let router = &replicas.router;
     loop {
+        super::restored::step(router, &replicas.groups).await;
         let mut ends = Vec::new();
         for (group, incarnation) in endangered(router) {
             if let Some(last) = replicas.groups.last_log_id(group.id()).await {
@@ -34,7 +35,7 @@ pub(crate) async fn run(replicas: Arc<Replicas>) {
     }
 }
 
-/// Returns the groups of shards that no node reports to lead, and the system group if one of its voters is missing.
+/// Returns the groups that no node reports to lead, and the system group also if one of its voters is missing.
 fn endangered(router: &Router) -> Vec<(Group, Incarnation)> {
     if !router.states.borrow().semantics.reports_log_ends() {
         return Vec::new();
@@ -43,7 +44,8 @@ fn endangered(router: &Router) -> Vec<(Group, Incarnation)> {
     present.push(router.endpoint.local);
     let system = router.system().filter(|system| {
         let (voters, _) = system.group.members();
-        !voters.iter().all(|voter| present.contains(voter))
+        let is_led = system.group.leads() || router.board.system_leader().is_some();
+        !is_led || !voters.iter().all(|voter| present.contains(voter))
     });
     let system = system.map(|system| (system.group, system.incarnation));
     let leaderless = router.locals().into_iter().filter(|local| {

@@ -10,6 +10,7 @@ mod rebuild;
 pub(crate) mod reconcile;
 mod removal;
 pub(crate) mod report;
+mod restored;
 pub(crate) mod system_group;
 pub(crate) mod system_recovery;
 mod unapplied;

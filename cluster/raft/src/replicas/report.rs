@@ -8,7 +8,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::group::Group;
 use crate::group::replica::LocalGroup;
-use crate::heartbeat::{self, Report, ReportTrigger, ShardReport, SystemReport, agreed};
+use crate::heartbeat::{self, Report, ReportTrigger, ShardReport, Standing, SystemReport, agreed};
 use crate::records::identity::IdentityStore;
 use crate::status::Overview;
 use crate::types::NodeInfo;
@@ -69,7 +69,24 @@ impl Reporter {
             // The votes are read after the report, so they cover every entry that it counts as applied.
             let (health, votes) = (self.overview.health(), self.overview.turns.votes());
             let progress = self.overview.router.progress();
-            heartbeat::report(endpoint, report, health, votes, progress).await;
+            heartbeat::report(endpoint, report, health, votes, progress, self.standing()).await;
+        }
+    }
+
+    fn standing(&self) -> Standing {
+        let Overview {
+            router,
+            network,
+            time,
+            ..
+        } = &*self.overview;
+        let state = Arc::clone(&router.states.borrow());
+        // Until it serves, this node may not know all members.
+        let is_serving = self.serving.load(Ordering::Relaxed);
+        let has_left = |node| is_serving && !state.members.contains_key(&transport::NodeId(node));
+        Standing {
+            flushes: network.flush_marks.report(has_left),
+            clock: time.standing(),
         }
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RPCTypes};
@@ -292,10 +293,17 @@ impl Client {
         if !is_transfer && member.is_some_and(|member| self.network.is_bound(&member)) {
             return Err(network_error("the leader's lease has not expired"));
         }
+        if !self.network.flush_marks.has_compared(self.peer.node())
+            || self.network.repairs.is_running(self.group)
+        {
+            return Err(network_error("this replica may have lost entries"));
+        }
         match self.control(request, option.soft_ttl()).await? {
             Response::Vote(response) => {
                 let mut response: VoteResponse<Config> = response.into_response();
-                response.vote = without_unrequested_vote(own, response.vote, self.peer);
+                if !response.vote_granted {
+                    response.vote = without_unrequested_vote(own, response.vote, self.peer);
+                }
                 Ok(response)
             }
             _ => Err(network_error("unexpected response to a vote request")),
@@ -374,6 +382,7 @@ impl RaftNetworkV2<Config> for Client {
         self.request_vote(own, request, &option).await
     }
 
+    /// Reports a pre-vote as granted only once the peer has also flushed its real vote; see [`super::campaign`].
     async fn pre_vote(
         &mut self,
         request: VoteRequest<Config>,
@@ -382,8 +391,33 @@ impl RaftNetworkV2<Config> for Client {
         // A pre-vote request carries the next term, so the sender's actual term is one lower.
         let next = request.vote.leader_id;
         let own = Vote::new(next.term.saturating_sub(1), next.node_id);
-        let request = Request::PreVote(WireVoteRequest::new(&request));
-        self.request_vote(own, request, &option).await
+        let wire = WireVoteRequest::new(&request);
+        let response = self
+            .request_vote(own, Request::PreVote(wire.clone()), &option)
+            .await?;
+        let Some(member) = self
+            .network
+            .member(self.group)
+            .filter(|_| response.vote_granted)
+        else {
+            return Ok(response);
+        };
+        let membership = Arc::clone(
+            &member
+                .raft
+                .server_metrics()
+                .borrow_watched()
+                .membership_config,
+        );
+        let voters = membership.membership().get_joint_config();
+        member
+            .campaign
+            .await_majority(self.peer, request.vote, voters)
+            .await;
+        if !member.campaign.stand(request.vote) {
+            return Err(network_error("this replica votes for another candidate"));
+        }
+        self.request_vote(own, Request::Vote(wire), &option).await
     }
 
     async fn full_snapshot(

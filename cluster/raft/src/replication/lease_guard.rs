@@ -8,17 +8,26 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::types::{ReplicaId, Vote};
+use crate::types::{LogId, ReplicaId, Vote};
 
 /// The time until which a restarted replica neither votes nor starts elections.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LeaseGuard(Option<Instant>);
 
 impl LeaseGuard {
-    /// Creates the guard of replica `own` from its stored vote. It applies only if the vote is for an established
-    /// leader other than `own`.
-    pub(crate) fn of(vote: Option<Vote>, own: ReplicaId, lease: Duration) -> Self {
-        let is_bound = vote.is_some_and(|vote| vote.committed && vote.leader_id.node_id != own);
+    /// Creates the guard of replica `own` from its stored vote and the end of its log. It applies only if the vote is for
+    /// another replica that may have led.
+    ///
+    /// That a candidate has won reaches the disk only with the next flush, and so at the latest with its first entry.
+    pub(crate) fn of(
+        vote: Option<Vote>,
+        last: Option<LogId>,
+        own: ReplicaId,
+        lease: Duration,
+    ) -> Self {
+        let may_have_led =
+            |vote: Vote| vote.committed || Some(vote.leader_id) > last.map(|it| it.leader_id);
+        let is_bound = vote.is_some_and(|vote| may_have_led(vote) && vote.leader_id.node_id != own);
         Self(is_bound.then(|| Instant::now() + lease))
     }
 
@@ -43,7 +52,9 @@ mod tests {
     async fn only_a_follower_is_guarded_and_for_one_lease() {
         let own = ReplicaId::from(1);
         let lease = Duration::from_millis(350);
-        let of = |vote| LeaseGuard::of(vote, own, lease);
+        let last = LogId::new(Vote::new(3, ReplicaId::from(2)).leader_id, 7);
+        let of = |vote| LeaseGuard::of(vote, Some(last), own, lease);
+        assert!(of(Some(Vote::new(4, ReplicaId::from(2)))).is_active());
         assert!(!of(None).is_active());
         assert!(!of(Some(Vote::new_committed(3, own))).is_active());
         assert!(!of(Some(Vote::new(3, ReplicaId::from(2)))).is_active());

@@ -193,6 +193,7 @@ impl Member {
     pub(super) fn renew_lease(&self, vote: Vote) {
         if vote >= self.raft.server_metrics().borrow_watched().vote {
             self.lease.renew(vote);
+            self.campaign.end(vote);
         }
     }
 }

@@ -56,6 +56,10 @@ impl ReplicaAddress {
         self.incarnation > 1
     }
 
+    pub(crate) const fn incarnation(self) -> Incarnation {
+        Incarnation(self.incarnation)
+    }
+
     pub(crate) const fn number(self) -> u16 {
         (self.group >> GROUP_BITS) as u16
     }
@@ -173,6 +177,11 @@ impl WireVoteRequest {
             last: request.last_log_id.map(Into::into),
             is_transfer: request.leadership_transfer,
         }
+    }
+
+    /// Returns the vote that the candidate asks for.
+    pub(super) fn vote(&self) -> Vote {
+        self.vote.into()
     }
 
     /// Returns the end of the candidate's log.

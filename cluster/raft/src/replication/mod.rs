@@ -4,14 +4,17 @@
 //! separate subjects and connections. A snapshot chunk that exceeds the bus's message limit is sent in pieces.
 
 mod batching;
+pub(crate) mod campaign;
 pub mod client;
 pub(crate) mod commit_notices;
 mod eager;
 mod failures;
+pub(crate) mod flush_marks;
 pub(crate) mod lease_guard;
 pub mod leases;
 pub mod messages;
 mod quorum;
+mod record_files;
 mod release;
 pub mod repairs;
 mod resumption;
@@ -37,7 +40,9 @@ use crate::rpc::{Endpoint, encoding};
 use crate::state_machine::host::{Host, Raft};
 use crate::types::NodeId;
 use batching::{BatchOptions, Batcher};
+use campaign::Campaign;
 pub use failures::CallError;
+use flush_marks::FlushMarks;
 use lease_guard::LeaseGuard;
 use leases::{LeaderProbes, Lease};
 use messages::{ReplicaAddress, Request, Response};
@@ -90,11 +95,12 @@ const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 
 /// A group on this node.
 #[derive(Clone)]
-struct Member {
-    raft: Raft,
-    host: Arc<Host>,
-    lease: Arc<Lease>,
-    lease_guard: LeaseGuard,
+pub(crate) struct Member {
+    pub(crate) raft: Raft,
+    pub(crate) host: Arc<Host>,
+    pub(crate) lease: Arc<Lease>,
+    pub(crate) lease_guard: LeaseGuard,
+    pub(crate) campaign: Arc<Campaign>,
 }
 
 /// A node's end of raft's network, shared by all its groups.
@@ -115,6 +121,7 @@ pub struct Network {
     pub(crate) payloads: Arc<Payloads>,
     /// Replicas of this node that are damaged or being repaired.
     pub(crate) repairs: Arc<Repairs>,
+    pub(crate) flush_marks: Arc<FlushMarks>,
     outgoing: Outgoing,
     stalls: stalls::Stalls,
     /// The directory for incoming snapshots.
@@ -124,12 +131,13 @@ pub struct Network {
 impl Network {
     /// Creates the network. It receives nothing until `server::serve` is called.
     #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         endpoint: Arc<Endpoint>,
         timing: NetworkTiming,
         spool_disk: Arc<dyn Disk>,
         payloads: Arc<Payloads>,
         repairs: Arc<Repairs>,
+        flush_marks: Arc<FlushMarks>,
     ) -> Arc<Self> {
         let outgoing = Outgoing::new(timing.snapshots_at_a_time, timing.snapshot_bytes_per_second);
         Arc::new(Self {
@@ -147,28 +155,14 @@ impl Network {
             pieces: Pieces::default(),
             payloads,
             repairs,
+            flush_marks,
             spool_disk,
         })
     }
 
     /// Routes requests for `group` to `raft` from now on. Vote requests are rejected during either lease.
-    pub(crate) fn attach(
-        &self,
-        group: ReplicaAddress,
-        raft: Raft,
-        host: Arc<Host>,
-        (lease, lease_guard): (Arc<Lease>, LeaseGuard),
-    ) {
-        let mut groups = self.groups.write();
-        groups.insert(
-            group,
-            Member {
-                raft,
-                host,
-                lease,
-                lease_guard,
-            },
-        );
+    pub(crate) fn attach(&self, group: ReplicaAddress, member: Member) {
+        self.groups.write().insert(group, member);
     }
 
     /// Stops routing requests for `group`, unless a rebuilt replica with a different `host` now has that address.

@@ -5,6 +5,8 @@
 //! leader has sent the log again up to that point, the replica does not stand for election, does not serve reads, and
 //! votes as if it still had those entries. The record survives a crash.
 
+mod restores;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -17,12 +19,14 @@ use tokio::time::Instant;
 use tracing::Span;
 
 use super::messages::ReplicaAddress;
+use super::record_files;
 use crate::errors::group_name;
 use crate::operation::{Operation, OperationKind};
 use crate::ports::disk::Disk;
-use crate::records::file;
-use crate::rpc::encoding::{self, WireLogId, WireVote};
+use crate::rpc::encoding::{WireLogId, WireVote};
 use crate::types::{LogId, NodeId, Problem, Vote};
+pub(crate) use restores::Confirmation;
+use restores::Restores;
 
 /// The error code for a replica that has lost acknowledged entries.
 pub(super) const LOG_REVERTED: &str = "E-log-reverted";
@@ -71,6 +75,7 @@ struct State {
     /// Groups whose state is older than the start of their log.
     stale: BTreeMap<GroupId, String>,
     open_errors: BTreeMap<GroupId, String>,
+    restores: Restores,
     reversions: u64,
     rebuilds: u64,
 }
@@ -90,11 +95,8 @@ impl Repairs {
         stores: Arc<dyn StoreProvider>,
         local: NodeId,
     ) -> io::Result<Self> {
-        let (node, repairs) = match file::read(&*disk, FILE) {
-            Ok(bytes) => decode(&bytes)?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => (local, Vec::new()),
-            Err(error) => return Err(error),
-        };
+        let stored: Option<(NodeId, Vec<Repair>)> = record_files::read(&*disk, FILE)?;
+        let (node, repairs) = stored.unwrap_or((local, Vec::new()));
         let own = repairs.into_iter().filter(|_| node == local);
         let running: BTreeMap<_, _> = own.map(|one| (one.replica.group(), one)).collect();
         let resumed = running
@@ -103,6 +105,7 @@ impl Repairs {
         let state = State {
             operations: resumed.collect(),
             running,
+            restores: Restores::load(&*disk, local)?,
             ..State::default()
         };
         Ok(Self {
@@ -119,9 +122,7 @@ impl Repairs {
         running.remove(&group);
         running.extend(repair.map(|repair| (group, repair)));
         let all: Vec<&Repair> = running.values().collect();
-        let record = encoding::encode(&(self.local, all));
-        let bytes = [&record[..], &crc32fast::hash(&record).to_le_bytes()].concat();
-        file::write(&*self.disk, FILE, &bytes)?;
+        record_files::write(&*self.disk, FILE, &(self.local, all))?;
         self.disk.sync_directory()?;
         if running.contains_key(&group) {
             let start = || start_operation(group, self.local);
@@ -133,13 +134,15 @@ impl Repairs {
 
     /// Returns whether the replica is being repaired.
     pub(crate) fn is_running(&self, replica: ReplicaAddress) -> bool {
-        self.state.lock().of(replica).is_some()
+        let state = self.state.lock();
+        state.of(replica).is_some() || state.restores.is_unconfirmed(replica.group())
     }
 
     /// Returns whether the replica may vote for a candidate whose log ends at `last`.
     pub(super) fn allows_vote(&self, replica: ReplicaAddress, last: Option<LogId>) -> bool {
         let state = self.state.lock();
-        state.of(replica).is_none_or(|one| last >= one.through())
+        !state.restores.is_unconfirmed(replica.group())
+            && state.of(replica).is_none_or(|one| last >= one.through())
     }
 
     /// Records that the replica has lost log entries up to `acknowledged`, which it had confirmed to its leader.
@@ -358,13 +361,6 @@ impl Repair {
     fn through(&self) -> Option<LogId> {
         self.through.map(Into::into)
     }
-}
-
-fn decode(bytes: &[u8]) -> io::Result<(NodeId, Vec<Repair>)> {
-    let parts = bytes.split_last_chunk::<4>();
-    let intact = parts.filter(|(record, sum)| crc32fast::hash(record).to_le_bytes() == **sum);
-    let decoded = intact.and_then(|(record, _)| encoding::decode(record).ok());
-    decoded.ok_or_else(|| io::Error::other(format!("the file `{FILE}` is damaged")))
 }
 
 #[cfg(test)]

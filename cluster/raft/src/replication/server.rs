@@ -13,6 +13,7 @@ use super::eager::{PendingFuture, poll_once};
 use super::messages::{
     ReplicaAddress, Request, Response, WireChunk, WireVoteRequest, WireVoteResponse,
 };
+use super::repairs::Confirmation;
 use super::{Member, Network};
 use crate::rpc::{encoding, subscribe_with_retry};
 use crate::state_machine::host::{Host, Raft};
@@ -205,9 +206,14 @@ async fn vote(
     is_pre_vote: bool,
 ) -> Response {
     let (raft, respects_leases) = (&member.raft, !request.is_transfer());
-    let is_bound = || respects_leases && network.is_bound(member);
+    let candidate = request.vote().leader_id.node_id;
+    let is_bound = || {
+        respects_leases && network.is_bound(member)
+            || is_pre_vote && member.campaign.backs_rival_of(candidate)
+    };
     if is_bound()
         || (respects_leases && member.holds_lease())
+        || !network.flush_marks.has_compared(candidate.node())
         || !network.repairs.allows_vote(group, request.last())
     {
         return reject_vote(raft);
@@ -215,10 +221,15 @@ async fn vote(
     let response = if is_pre_vote {
         raft.pre_vote(request.into_request()).await
     } else {
-        raft.vote(request.into_request()).await
+        let Some(mut ballot) = member.campaign.cast(request.vote()) else {
+            return reject_vote(raft);
+        };
+        let response = raft.vote(request.into_request()).await;
+        ballot.is_granted = response.as_ref().is_ok_and(|it| it.vote_granted);
+        response
     };
     match response {
-        // An append may have overtaken the request and renewed the lease.
+        // An append or another candidate may have overtaken the request.
         Ok(_) if is_bound() => reject_vote(raft),
         Ok(response) => Response::Vote(WireVoteResponse::new(&response)),
         Err(error) => Response::Failed(error.to_string()),
@@ -248,6 +259,7 @@ async fn append_entries(
         );
     };
     let (previous, committed) = (request.prev_log_id, request.leader_commit);
+    let leader = request.vote.leader_id;
     let last = request.entries.last().map(|entry| entry.log_id);
     let response = match raft.append_entries(request).await {
         Ok(result) => Response::appended(&result, host.is_watched()),
@@ -264,7 +276,16 @@ async fn append_entries(
             }
         }
         Response::Appended | Response::AppendedAwaited => {
-            repairs.advance(replica, last.or(previous));
+            let flushed = last.or(previous);
+            // With an entry of this leader, the replica has all that earlier leaders have committed.
+            if flushed.is_some_and(|it| it.leader_id == leader) {
+                let confirmation = Confirmation {
+                    through: flushed,
+                    may_have_lost: false,
+                };
+                repairs.confirm(replica, flushed, confirmation);
+            }
+            repairs.advance(replica, flushed);
         }
         _ => {}
     }

@@ -86,8 +86,24 @@ impl Router {
             return false;
         };
         let (voters, _) = system.group.members();
-        let reachable = voters.iter().filter(|node| self.is_reachable(**node));
-        reachable.count() * 2 <= voters.len()
+        // A replica that has lost entries waits for the absent ones, so it cannot stand in for them.
+        let is_complete = voters.iter().all(|node| self.is_reachable(*node));
+        let is_damaged = |node: NodeId| {
+            if node == self.endpoint.local {
+                system.group.is_being_repaired()
+            } else {
+                self.board
+                    .health(node)
+                    .is_some_and(|it| it.is_damaged(system.group.id()))
+            }
+        };
+        let is_led = || {
+            system.group.leads_quorum(self.silent_after()) || self.board.system_leader().is_some()
+        };
+        let can_vote = |node: &&NodeId| {
+            self.is_reachable(**node) && (!is_damaged(**node) || is_complete || is_led())
+        };
+        voters.iter().filter(can_vote).count() * 2 <= voters.len()
     }
 
     /// Returns the local replica of `shard`.

@@ -26,10 +26,19 @@ impl Overview {
         let mut problems = Vec::from_iter(shortage.map(|text| Problem::error("disk", text)));
         let stall = self.router.condition().problem();
         problems.extend(stall.map(|text| Problem::error("stall", text)));
+        problems.extend(self.repairs.restore_problem());
+        problems.extend(
+            self.time
+                .problem()
+                .map(|text| Problem::error("clock", text)),
+        );
         problems.extend(groups.iter().filter_map(|id| self.repairs.problem(*id)));
         let shards = self.router.locals().into_iter();
         let shards = shards.map(|local| local.group.clone());
         for group in shards.chain(self.router.system().map(|system| system.group)) {
+            if group.is_being_repaired() {
+                damaged.insert(group.id());
+            }
             if let Some(failure) = group.failure()
                 && damaged.insert(group.id())
             {

@@ -213,3 +213,36 @@ async fn timers_of_a_single_node_survive_a_clock_step_and_a_restart() {
     delay(&node, 4, &last, 400).await;
     eventually("a timer fires", || fired(&node, &last)).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_step_of_all_clocks_counts_only_once_an_operator_confirms_it() {
+    let (mut nodes, clocks, mut machines) = three([0, 0, 0]).await;
+    let worker = &workers()[0];
+    delay(&nodes[0], 100, worker, 600_000).await;
+    clocks.iter().for_each(|clock| clock.set_ahead(HOUR_MS));
+    let has_problem = |node: &Groups| node.problems().iter().any(|it| it.kind == "clock");
+    // Restarts, one at a time, do not confirm it either.
+    for (label, machine) in (1..).zip(&mut machines) {
+        machine.crash(nodes.remove(0), 1);
+        machine.reconnect();
+        nodes.push(
+            machine
+                .start(quick(label, Discovery::Expect(3)))
+                .await
+                .unwrap(),
+        );
+    }
+    fires_in_time(&nodes[0], 101, &beside(worker, 0), 400).await;
+    assert!(!fired(&nodes[0], worker).await && nodes.iter().all(has_problem));
+
+    let confirmation = vec![cluster::SystemCommand::ConfirmClocks { after: 0 }];
+    nodes[0]
+        .propose_system(confirmation, TIMEOUT)
+        .await
+        .unwrap();
+    eventually("the overdue timer fires", || fired(&nodes[0], worker)).await;
+    eventually("the problem ends", || async {
+        !nodes.iter().any(has_problem)
+    })
+    .await;
+}

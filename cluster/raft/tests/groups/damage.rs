@@ -1,5 +1,7 @@
 //! Replicas that lose acknowledged entries, or whose state is damaged: they are reported and rebuilt.
 
+use std::time::Duration;
+
 use cluster::SystemCommand;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::{SYSTEM, group_of};
@@ -74,11 +76,13 @@ async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
         write_both(&nodes[at], number).await;
     }
     agree(&nodes.iter().collect::<Vec<_>>()).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
     machines[at].crash(nodes.remove(at), 1);
     snapshot.reconnect();
     let restored = snapshot.start(patient(label)).await.unwrap();
-    await_repairs(&restored, &nodes[0], 2).await;
-    assert_eq!(restored.repairs().reversions, 2);
+    // The peers notice the node's loss, and the leaders that of its two replicas.
+    await_repairs(&restored, &nodes[0], 3).await;
+    assert_eq!(restored.repairs().reversions, 3);
 }
 
 #[tokio::test(start_paused = true)]

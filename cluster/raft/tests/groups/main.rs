@@ -29,6 +29,7 @@ mod payloads;
 mod recovery;
 mod removed;
 mod restarts;
+mod restored_disks;
 mod retention;
 mod returning;
 mod single_node;

@@ -7,9 +7,11 @@ use crate::common::{
 };
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
+use cluster::store::StoreProvider;
 use cluster::{Body, Outcome, query};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::disk::Disk;
+use cluster_raft::types::group_of;
 use cluster_raft::{Config, Groups};
 use transport::{Address, ShardId};
 use transport_memory::MemoryNetwork;
@@ -123,6 +125,8 @@ async fn a_payload_is_sent_with_its_entry_and_fetched_if_lost() {
     agree(&[&nodes[0], &nodes[1], &back]).await;
     // Delete the payload file, so that it is missing when the entry is applied again after the crash.
     machines[late].crash(back, 6);
+    // A crash may keep some of the state that was not flushed.
+    StoreProvider::remove(machines[late].stores(), group_of(SHARD)).unwrap();
     for name in machines[late].payloads().list().unwrap() {
         machines[late].payloads().remove(&name).unwrap();
     }

@@ -4,16 +4,39 @@ use std::time::Duration;
 
 use crate::common::{Machine, config, start_all, write};
 use cluster::store::GroupId;
+use cluster_raft::heartbeat::{Heartbeat, Report, SystemReport};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::replication::messages::{ReplicaAddress, Request, Response, WireVoteRequest};
 use cluster_raft::rpc::encoding;
-use cluster_raft::types::{Config, LeaderId, LogId, ReplicaId, Vote};
+use cluster_raft::types::{Config, LeaderId, LogId, NodeInfo, ReplicaId, Vote};
 use openraft::raft::VoteRequest;
-use transport::{Bus, ClusterName, Headers, Incarnation, NodeId, RaftChannel, Subjects};
+use transport::{Bus, ClusterId, ClusterName, Headers, Incarnation, NodeId, RaftChannel, Subjects};
 use transport_memory::MemoryNetwork;
 
 /// Longer than this test takes.
 const LONG: Duration = Duration::from_secs(3_600);
+
+fn report_of(node: u64) -> Report {
+    Report {
+        node,
+        info: NodeInfo::default(),
+        cluster: ClusterId([9; 16]),
+        incarnation: 1,
+        process: 1,
+        serving: false,
+        full: false,
+        system: SystemReport {
+            incarnation: Incarnation(1),
+            term: 0,
+            leads: false,
+            applied: 0,
+        },
+        shards: Vec::new(),
+        fenced: Vec::new(),
+        clock: 0,
+        wrong_clock: false,
+    }
+}
 
 /// Sends a node a pre-vote request for the system group from a candidate with a longer log than any.
 pub(crate) async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
@@ -26,7 +49,14 @@ pub(crate) async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
     let request = Request::PreVote(WireVoteRequest::new(&vote));
     let system = ReplicaAddress::new(GroupId(0), Incarnation(1));
     let payload = encoding::encode(&vec![(system, request)]);
+    let mut is_open = false;
     loop {
+        // A node votes only for one whose report it has seen.
+        let report = encoding::encode(&Heartbeat::Report(report_of(99)));
+        bus.publish(subjects.hello(), Headers::default(), report)
+            .await
+            .unwrap();
+        tokio::time::sleep(Duration::from_millis(5)).await;
         let subject = subjects.raft(NodeId(node), RaftChannel::Vote);
         let headers = Headers::default();
         let response = bus.request(subject, headers, payload.clone(), Duration::from_secs(1));
@@ -35,10 +65,11 @@ pub(crate) async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
                 .unwrap()
                 .pop()
         {
-            return vote.into_response::<Config>().vote_granted;
+            // The first response may precede the report that the node has received.
+            if std::mem::replace(&mut is_open, true) {
+                return vote.into_response::<Config>().vote_granted;
+            }
         }
-        // The node's system group is not open yet.
-        tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 

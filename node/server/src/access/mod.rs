@@ -26,6 +26,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use cluster::SystemState;
+use cluster_raft::Groups;
+use cluster_raft::clock::NodeTime;
 use tokio::sync::watch;
 
 pub use bus::BusUser;
@@ -52,6 +54,7 @@ pub struct Access {
     is_refused: AtomicBool,
     /// Has the names of renamed workers. It is set once the node has joined its cluster.
     system: OnceLock<watch::Receiver<Arc<SystemState>>>,
+    clock: OnceLock<Arc<NodeTime>>,
     jwt: jwt::Checker,
     providers: jwt::Providers,
     refused_tokens: refusals::RefusalLog,
@@ -80,6 +83,7 @@ impl Access {
             rules: watch::Sender::new(Arc::new(rules)),
             is_refused: AtomicBool::new(false),
             system: OnceLock::new(),
+            clock: OnceLock::new(),
             jwt: jwt::Checker::default(),
             providers: jwt::Providers::default(),
             refused_tokens: refusals::RefusalLog::default(),
@@ -89,9 +93,10 @@ impl Access {
         Ok(access)
     }
 
-    /// Lets permissions follow the renames in a cluster.
-    pub(crate) fn follow_renames(&self, system: watch::Receiver<Arc<SystemState>>) {
-        self.system.get_or_init(|| system);
+    /// Lets permissions follow the renames in a cluster, and tokens expire by its time.
+    pub(crate) fn follow(&self, groups: &Groups) {
+        self.system.get_or_init(|| groups.system());
+        self.clock.get_or_init(|| groups.clock());
     }
 
     /// Extends the permissions of a client for renamed workers to all their names.
@@ -129,6 +134,8 @@ impl Access {
             .jwt
             .claims(self.directory(), &rules.issuers, token)
             .await;
+        let now_ms = self.clock.get().map_or(0, |clock| clock.cluster_ms());
+        let claims = claims.and_then(|claims| jwt::require_unexpired(claims, now_ms));
         let client = claims.and_then(|claims| rules.by_claims(&claims));
         client
             .inspect_err(|reason| self.refused_tokens.record("token", reason))

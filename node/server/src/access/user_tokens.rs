@@ -3,11 +3,8 @@
 //! A token is a JWT that only the live socket accepts. It names its issuer, so it loses any permission that the issuer
 //! loses.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use anyhow::ensure;
 use api::{UserGrant, UserLimits, UserTokenRequest};
-use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -109,19 +106,13 @@ pub(crate) enum Action {
     Presence,
 }
 
-fn unix_ms() -> u64 {
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
-}
-
 impl UserToken {
     /// Validates a request. The caller must check the [permissions](UserToken::permissions).
     pub(crate) fn new(
         request: UserTokenRequest,
         issuer: &str,
         (cluster, namespace): (&str, &str),
+        now_ms: u64,
     ) -> Result<UserToken, String> {
         let require = |is_valid: bool, problem: &str| {
             is_valid.then_some(()).ok_or_else(|| problem.to_owned())
@@ -157,7 +148,7 @@ impl UserToken {
             issuer: issuer.to_owned(),
             cluster: cluster.to_owned(),
             user: request.user,
-            expires_at: (unix_ms() + lifetime_ms).div_ceil(1000),
+            expires_at: (now_ms + lifetime_ms).div_ceil(1000),
             namespace: namespace.to_owned(),
             claims: request.claims,
             allow: request.allow,
@@ -183,29 +174,27 @@ impl UserToken {
         token: &str,
         Keys(keys): &Keys,
         cluster: &str,
+        now_ms: u64,
     ) -> Result<UserToken, &'static str> {
-        const EXPIRED: &str = "the token has expired";
         super::jwt::install();
         let mut validation = Validation::new(Algorithm::HS256);
         validation.set_audience(&[cluster]);
         validation.set_required_spec_claims(&["exp", "aud", "sub"]);
-        validation.leeway = 0;
+        // The library would use this machine's clock.
+        validation.validate_exp = false;
         for key in keys {
             let key = DecodingKey::from_secret(key);
             match key.and_then(|key| jsonwebtoken::decode::<UserToken>(token, &key, &validation)) {
-                Ok(decoded) if decoded.claims.remaining_ms() > 0 => return Ok(decoded.claims),
-                Ok(_) => return Err(EXPIRED),
-                Err(error) if *error.kind() == ErrorKind::ExpiredSignature => return Err(EXPIRED),
+                Ok(decoded) if decoded.claims.remaining_ms(now_ms) > 0 => return Ok(decoded.claims),
+                Ok(_) => return Err("the token has expired"),
                 Err(_) => {}
             }
         }
         Err("the token is not a user token of this cluster")
     }
 
-    pub(crate) fn remaining_ms(&self) -> u64 {
-        self.expires_at
-            .saturating_mul(1000)
-            .saturating_sub(unix_ms())
+    pub(crate) fn remaining_ms(&self, now_ms: u64) -> u64 {
+        self.expires_at.saturating_mul(1000).saturating_sub(now_ms)
     }
 
     /// Iterates over the permissions that its issuer needs.

@@ -1,6 +1,7 @@
 //! Operator actions: members, splits, recovery, backups, quotas, schedules, dead letters and erasure.
 
 mod backup;
+mod clocks;
 mod dead_letters;
 mod erasure;
 mod isolation;

@@ -125,7 +125,14 @@ impl Administration {
         let replicas = groups.replicas(first);
         // An outdated shard map can list nodes that have deleted their replicas.
         let is_led = groups.leader_of(first).is_some();
-        let counts = |one: &&ReplicaStatus| !one.is_silent && (is_led || one.held != Some(0));
+        // A replica that has lost entries waits for the absent ones.
+        let is_complete = replicas.iter().all(|one| !one.is_silent);
+        let shard = status.shards.iter().find(|one| one.shard == first);
+        let waits = |one: &ReplicaStatus| {
+            !is_complete && shard.is_some_and(|it| it.damaged.contains(&one.node))
+        };
+        let counts =
+            |one: &&ReplicaStatus| !one.is_silent && (is_led || one.held != Some(0) && !waits(one));
         let reachable = replicas.iter().filter(counts).count();
         if !stopped && reachable * 2 > replicas.len() {
             return Err(refused(

@@ -112,6 +112,7 @@ impl Gateway {
         programs: Arc<crate::program_cache::ProgramCache>,
     ) -> Gateway {
         Gateway {
+            sequence: AtomicU64::new(groups.first_sequence()),
             groups,
             bus,
             spans,
@@ -122,7 +123,6 @@ impl Gateway {
             plans: plans::PlanCache::default(),
             programs,
             expressions: queries::expression::ExpressionCache::default(),
-            sequence: AtomicU64::new(1),
             clock: AtomicU64::new(0),
         }
     }

@@ -44,6 +44,14 @@ pub(super) async fn drain(
     Ok(Json(view(gateway).await?))
 }
 
+/// `POST /v1/cluster/confirm-clocks`
+pub(super) async fn confirm_clocks(
+    State(context): State<Context>,
+) -> Result<Json<ClusterView>, GatewayError> {
+    context.administration()?.confirm_clocks().await?;
+    Ok(Json(view(context.gateway()?).await?))
+}
+
 /// `POST /v1/cluster/nodes/{node}/undrain`
 pub(super) async fn undrain(
     State(context): State<Context>,

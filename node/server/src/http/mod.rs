@@ -167,6 +167,14 @@ impl SharedState {
         Ok(&self.components()?.gateway)
     }
 
+    /// Returns the time by which credentials expire. Until the node has joined its cluster, only its own clock is known.
+    fn now_ms(&self) -> u64 {
+        match self.gateway() {
+            Ok(gateway) => gateway.groups().clock().cluster_ms(),
+            Err(_) => crate::gateway::unix_nanos() / 1_000_000,
+        }
+    }
+
     fn deployment(&self) -> Result<&Arc<Deployment>, GatewayError> {
         Ok(&self.components()?.deployment)
     }

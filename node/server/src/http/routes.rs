@@ -336,6 +336,8 @@ fn administration_routes() -> Vec<Route> {
                 countRequests "Counts the open requests to each service, in all namespaces.";
             post "/v1/cluster/resume" Admin => cluster::pause::resume,
                 resumeCluster "Ends the pause of a restored cluster." [optional_body::<api::ResumeCluster>];
+            post "/v1/cluster/confirm-clocks" Admin => cluster::confirm_clocks,
+                confirmClocks "Makes the cluster follow a jump of its nodes' clocks.";
             post "/v1/cluster/compaction" Admin => cluster::compaction::start,
                 startCompaction "Starts to remove deleted data from the state files of all nodes.";
             get "/v1/cluster/compaction" Admin => cluster::compaction::status,

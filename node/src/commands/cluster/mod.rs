@@ -2,6 +2,7 @@
 
 pub(super) mod backup;
 mod compact;
+mod confirm_clocks;
 pub(super) mod doctor;
 mod drain;
 mod names;
@@ -26,6 +27,7 @@ pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Status { client } => status::run(client),
         ClusterCommand::Compact { client } => compact::run(client),
         ClusterCommand::TimeZones { load, client } => time_zones::run(load.as_deref(), client),
+        ClusterCommand::ConfirmClocks { yes, client } => confirm_clocks::run(*yes, client),
         ClusterCommand::Requests(arguments) => pause::requests(arguments),
         ClusterCommand::Resume(arguments) => pause::resume(arguments),
         ClusterCommand::Transfer(arguments) => transfer::run(arguments),

@@ -79,5 +79,16 @@ impl Checker {
     }
 }
 
+/// Checks the expiry again by the cluster's time, because this machine's clock may be behind.
+pub(super) fn require_unexpired(claims: Claims, now_ms: u64) -> Result<Claims, String> {
+    let earliest_s = (now_ms / 1_000).saturating_sub(Validation::default().leeway);
+    match claims.get("exp").and_then(|it| it.as_f64()) {
+        Some(expires_s) if expires_s >= earliest_s as f64 => Ok(claims),
+        _ => Err(
+            "it has expired by the cluster's time, although not by this node's clock".to_owned(),
+        ),
+    }
+}
+
 #[cfg(test)]
 mod tests;

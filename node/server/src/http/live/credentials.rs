@@ -40,7 +40,8 @@ pub(super) fn verify(
     }
     let keys =
         keys(context).map_err(|_| Close::Unauthorized("this node has no key for user tokens"))?;
-    let token = UserToken::verify(token, &keys, &context.cluster).map_err(Close::Unauthorized)?;
+    let token = UserToken::verify(token, &keys, &context.cluster, context.now_ms())
+        .map_err(Close::Unauthorized)?;
     if let Some((access, rules)) = access {
         let issuer = rules
             .by_name(&token.issuer)
@@ -63,7 +64,7 @@ pub(super) async fn revocation(
     let mut rules = context.access.as_ref().map(|access| access.watch());
     loop {
         let verified = verify(context, &tokens.borrow_and_update(), origin);
-        let remaining_ms = match verified.map(|token| token.remaining_ms()) {
+        let remaining_ms = match verified.map(|token| token.remaining_ms(context.now_ms())) {
             Ok(remaining_ms) => remaining_ms,
             Err(close) => return close,
         };

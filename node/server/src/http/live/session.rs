@@ -104,7 +104,7 @@ impl Session {
             namespace: &self.token.namespace,
             user: &self.token.user,
             connection: &self.connection,
-            expires_in_ms: self.token.remaining_ms(),
+            expires_in_ms: self.token.remaining_ms(self.context.now_ms()),
             message_bytes: self.token.limits.message_bytes,
         }))
     }

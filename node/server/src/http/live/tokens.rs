@@ -29,8 +29,13 @@ pub(in crate::http) async fn issue(
     }
     let request: UserTokenRequest = body.json()?;
     let place = (context.cluster.as_str(), namespace.as_str());
-    let token = UserToken::new(request, caller.name().unwrap_or_default(), place)
-        .map_err(GatewayError::BadRequest)?;
+    let token = UserToken::new(
+        request,
+        caller.name().unwrap_or_default(),
+        place,
+        context.now_ms(),
+    )
+    .map_err(GatewayError::BadRequest)?;
     let mut permissions = token.permissions().peekable();
     // Such a token would only hold connections, for a client that may have no permission in the namespace.
     if permissions.peek().is_none() {

@@ -156,6 +156,10 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
             "a damaged replica is rebuilt automatically from an intact leader; if this persists, see the node's \
              log and the error code's page",
         ),
+        "clock" => (
+            "clocks",
+            "correct the clock; if it is right, run `troupe cluster confirm-clocks`",
+        ),
         "subscription" => (
             "subscription",
             "fix the cause; the node retries automatically",
@@ -225,6 +229,25 @@ fn working_replicas(view: &ClusterView, shard: &ShardView) -> usize {
     shard.replicas.iter().filter(works).count()
 }
 
+const ELECTING: &str = "enough nodes are running to elect leaders; if this lasts, check their disks and the network between them";
+
+/// Returns whether every group can elect a leader, so that a recovery could only lose data.
+fn has_quorums(view: &ClusterView) -> bool {
+    let is_damaged = |node: &NodeView| {
+        node.problems
+            .iter()
+            .any(|it| it.kind == "replica" && !it.warning)
+    };
+    let working = view
+        .nodes
+        .iter()
+        .filter(|node| node.state != "silent" && !is_damaged(node));
+    let has_quorum = |shard: &ShardView| {
+        !shard.stopped && 2 * working_replicas(view, shard) > shard.replicas.len()
+    };
+    2 * working.count() > view.nodes.len() && view.shards.iter().all(has_quorum)
+}
+
 /// Returns a failed check if the contacted node cannot serve requests: it was removed, lost the bus, or is not ready.
 fn obstacle(view: &ClusterView) -> Option<Check> {
     const CHECK: &str = "node";
@@ -240,7 +263,11 @@ fn obstacle(view: &ClusterView) -> Option<Check> {
             "start the NATS server or fix the network; nodes reconnect automatically",
         ));
     }
-    let hint = "start the missing nodes; if they are permanently lost, see `troupe cluster recover --help`";
+    let hint = if has_quorums(view) {
+        ELECTING
+    } else {
+        "start the missing nodes; if they are permanently lost, see `troupe cluster recover --help`"
+    };
     waits.map(|waits| Check::bad(CHECK, format!("not ready: {waits}"), hint))
 }
 
@@ -295,6 +322,8 @@ fn nodes(view: &ClusterView) -> Check {
     let mut live = view.nodes.iter().filter(|node| node.state != "silent");
     let hint = if live.any(|node| silent.contains(&node.name.as_str())) {
         "a node has returned without its data, as a new member with the same name; restart it with `--replace-member`, or use `troupe cluster drain` and `troupe cluster remove` with the id of the silent member"
+    } else if has_quorums(view) {
+        "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`"
     } else {
         "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`, or without a quorum `troupe cluster recover`"
     };
@@ -324,11 +353,14 @@ fn clocks(view: &ClusterView) -> Check {
     let furthest = view.nodes.iter().filter_map(|node| node.clock_ahead_ms);
     let furthest = furthest.map(i64::abs).max().unwrap_or(0);
     if wrong.is_empty() {
-        Check::good(CHECK, format!("within {furthest} ms of each other"))
+        Check::good(CHECK, format!("within {furthest} ms of the cluster's time"))
     } else {
         Check::bad(
             CHECK,
-            format!("out of sync on {}", wrong.join(", ")),
+            format!(
+                "out of sync on {}, by up to {furthest} ms from the cluster's time",
+                wrong.join(", ")
+            ),
             "synchronize them with NTP; these nodes cannot lead shards until then",
         )
     }
@@ -347,13 +379,15 @@ fn shards(view: &ClusterView) -> Check {
         .filter(|shard| working_replicas(view, shard) < wanted);
     let under_replicated = under_replicated.count();
     if leaderless + stopped > 0 {
+        let hint = if has_quorums(view) {
+            ELECTING
+        } else {
+            "start the nodes that have their replicas, which `troupe cluster status` lists; if they are lost, see `troupe cluster recover`"
+        };
         return Check::bad(
             CHECK,
             format!("{leaderless} of {all} have no leader, {stopped} have stopped"),
-            silence_hint(
-                view,
-                "start the nodes that have their replicas, which `troupe cluster status` lists; if they are lost, see `troupe cluster recover`",
-            ),
+            silence_hint(view, hint),
         );
     }
     match under_replicated {
@@ -400,6 +434,21 @@ mod tests {
         assert!(!hints(&view).contains("--replace-member"));
         view.nodes[0].name = view.nodes[1].name.clone();
         assert!(hints(&view).contains("--replace-member"));
+    }
+
+    #[test]
+    fn a_living_quorum_without_a_leader_gets_no_recovery_hint() {
+        let shard = json!({ "id": 0, "replicas": [1, 2, 3], "applied": 9, "state_hash": "" });
+        let mut view =
+            cluster_view(&json!({ "replicas": 3, "shards": [shard], "waits": "no leader" }));
+        view.nodes.push(NodeView {
+            id: 3,
+            name: "node-3".to_owned(),
+            ..view.nodes[0].clone()
+        });
+        assert!(!hints(&view).contains("recover"), "{}", hints(&view));
+        view.shards[0].damaged = vec![3];
+        assert!(hints(&view).contains("recover"));
     }
 
     #[test]

@@ -18,7 +18,7 @@ use ring::hmac;
 
 use crate::access::webhooks::Webhook;
 use crate::access::{AccessRequest, Permission};
-use crate::gateway::{GatewayError, WebhookCall, unix_nanos};
+use crate::gateway::{GatewayError, WebhookCall};
 use crate::http::request::{Body, PathParameters, trace};
 use crate::http::{Context, authorization, problems};
 use endpoint::Endpoint;
@@ -47,7 +47,7 @@ pub(in crate::http) async fn post(
         body.allow_invalid_json();
     }
     if let Some((signatures, keys)) = proof {
-        let now_s = unix_nanos() / 1_000_000_000;
+        let now_s = context.now_ms() / 1_000;
         let verify = |bytes: &[u8]| signatures.verify(&keys, bytes, now_s, rule.tolerance);
         // Providers differ in whether they sign a body before or after they compress it.
         let verified = match body.compressed().map(verify) {
