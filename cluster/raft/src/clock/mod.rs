@@ -19,10 +19,10 @@ use tokio::sync::watch;
 
 use crate::ports::Clock;
 use crate::types::NodeId;
-use peers::{Offset, PeerClocks, median, offset, wall};
+use peers::{Offset, PeerClocks, offset, wall};
 use slew::{Base, Nanos};
 pub(crate) use steady::ClockStanding;
-use steady::{STEP_MAX, SteadyClock, agree};
+use steady::{STEP_MAX, SteadyClock};
 use test_clock::TestClock;
 
 /// The error code of a wrong clock.
@@ -47,8 +47,7 @@ pub struct NodeTime {
     silent_after: Nanos,
     steady: Mutex<SteadyClock>,
     peers: Mutex<PeerClocks>,
-    /// The step that each peer ignores.
-    steps_ms: Mutex<BTreeMap<NodeId, i64>>,
+    standings: Mutex<BTreeMap<NodeId, ClockStanding>>,
     /// The latest timestamp in any local group.
     latest_ms: AtomicU64,
     bounds: Mutex<Option<Bounds>>,
@@ -77,7 +76,7 @@ impl NodeTime {
                 clock.unix_nanos(),
                 clock.monotonic_nanos(),
             ))),
-            steps_ms: Mutex::default(),
+            standings: Mutex::default(),
             latest_ms: AtomicU64::new(0),
             clock,
             local,
@@ -136,7 +135,10 @@ impl NodeTime {
     pub(crate) fn record_standing(&self, node: NodeId, wall: Nanos, standing: ClockStanding) {
         let peer = offset(wall, self.clock.monotonic_nanos());
         self.steady.lock().observe_peer(peer, standing);
-        self.steps_ms.lock().insert(node, standing.step_ms);
+        let earlier = self.standings.lock().insert(node, standing);
+        if !earlier.is_some_and(|it| standing.continues(it)) {
+            self.peers.lock().forget(node);
+        }
     }
 
     /// Returns the cluster's time in Unix milliseconds, which is never before a timestamp that this node has applied.
@@ -214,7 +216,7 @@ impl NodeTime {
         let since = monotonic.saturating_sub(self.silent_after);
         let own = self.peers.lock().offsets(since, |other| other == node);
         let median = self.bounds(monotonic).median;
-        let step_ms = self.steps_ms.lock().get(&node).copied().unwrap_or(0);
+        let step_ms = self.standings.lock().get(&node).map_or(0, |it| it.step_ms);
         own.first()
             .map(|offset| offset + Offset::from(step_ms) * 1_000_000 - median)
     }
@@ -233,6 +235,24 @@ impl NodeTime {
         }
     }
 
+    fn peer_clocks(
+        &self,
+        since: Nanos,
+        counts: impl Fn(NodeId) -> bool,
+    ) -> Vec<(Offset, ClockStanding)> {
+        let (standings, mut peers) = (self.standings.lock(), self.peers.lock());
+        peers.prune(since);
+        let with_standing = |node: NodeId| {
+            let offset = *peers.offsets(since, |other| other == node).first()?;
+            Some((offset, standings.get(&node).copied().unwrap_or_default()))
+        };
+        peers
+            .nodes()
+            .filter(|node| counts(*node))
+            .filter_map(with_standing)
+            .collect()
+    }
+
     fn compute(&self, monotonic: Nanos) -> Bounds {
         let state = self.states.get().map(|states| Arc::clone(&states.borrow()));
         let members = state.as_ref().map(|state| &state.members);
@@ -243,30 +263,21 @@ impl NodeTime {
             || cluster::system::SystemSettings::default().clock_ahead_max_ms,
             |state| state.settings.clock_ahead_max_ms,
         );
+        let since = monotonic.saturating_sub(self.silent_after);
+        let others = self.peer_clocks(since, is_member);
         let count = members.map_or(0, BTreeMap::len);
         let (mut steady, machine) = (self.steady.lock(), self.machine(monotonic));
-        let since = monotonic.saturating_sub(self.silent_after);
-        let mut peers = self.peers.lock();
-        if let Some(state) = state.as_ref().filter(|_| count > 0)
-            && steady.observe_confirmations(state.clock_confirmations, machine)
-        {
-            *peers = PeerClocks::default();
+        if let Some(state) = state.as_ref().filter(|_| count > 0) {
+            steady.observe_confirmations(state.clock_confirmations, machine);
         }
-        peers.prune(since);
-        let mut others = peers.offsets(since, is_member);
-        drop(peers);
         let own = steady.follow(machine);
-        let agreeing = others.iter().filter(|other| agree(**other, own)).count();
-        steady.is_settled |= count > 0 && 2 * (1 + agreeing) > count;
-        let waits = count > 1 && others.is_empty() && !steady.is_settled;
-        // A peer that has just started may not have taken over the cluster's time yet.
-        others.retain(|other| !steady.is_settled || agree(*other, own));
+        let known = steady.median(count, &others);
         drop(steady);
-        let median = median(own, others);
+        let median = known.unwrap_or(own);
         let most = Offset::from(ahead_max_ms) * 1_000_000;
         let bounds = Bounds {
             computed: monotonic,
-            trusted: (!waits).then_some((median - most, median + most)),
+            trusted: known.map(|_| (median - most, median + most)),
             median,
         };
         *self.bounds.lock() = Some(bounds);

@@ -63,6 +63,16 @@ impl PeerClocks {
             .collect()
     }
 
+    /// Iterates over the nodes that have samples.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.samples.keys().copied()
+    }
+
+    /// Removes the samples of a node whose clock has begun again.
+    pub fn forget(&mut self, node: NodeId) {
+        self.samples.remove(&node);
+    }
+
     /// Removes samples received before `before`.
     pub fn prune(&mut self, before: Nanos) {
         self.samples.retain(|_, samples| {

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::peers::Offset;
+use super::peers::{Offset, median};
 
 /// The largest step that is followed. Time synchronization and short pauses of a virtual machine stay below it.
 pub(super) const STEP_MAX: Offset = 60_000_000_000;
@@ -13,10 +13,19 @@ pub(super) const STEP_MAX: Offset = 60_000_000_000;
 /// What a node reports about its clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockStanding {
-    /// The operator's last confirmation that the node has seen, if the node has settled since.
-    pub(super) settled_after: Option<u64>,
+    /// The number of confirmations by an operator that the node has seen.
+    confirmations: u64,
+    /// Whether it has settled since the last one.
+    is_settled: bool,
     /// The ignored step: how far the machine's clock is ahead of the reported one, in milliseconds.
     pub(super) step_ms: i64,
+}
+
+impl ClockStanding {
+    /// Returns whether the clocks that were reported with the two can be compared.
+    pub(super) fn continues(self, earlier: Self) -> bool {
+        (self.confirmations, self.is_settled) == (earlier.confirmations, earlier.is_settled)
+    }
 }
 
 #[derive(Debug)]
@@ -24,10 +33,10 @@ pub(super) struct SteadyClock {
     offset: Offset,
     /// The number of confirmations, once the system state is known.
     confirmations: Option<u64>,
-    pub(super) is_settled: bool,
+    is_settled: bool,
 }
 
-pub(super) fn agree(one: Offset, other: Offset) -> bool {
+fn agree(one: Offset, other: Offset) -> bool {
     (one - other).abs() <= STEP_MAX
 }
 
@@ -48,27 +57,57 @@ impl SteadyClock {
         self.offset
     }
 
-    /// Begins again with the machine's clock if an operator has confirmed the clocks, and returns whether it has.
-    pub(super) fn observe_confirmations(&mut self, count: u64, machine: Offset) -> bool {
-        let is_new = self.confirmations.is_some_and(|known| known < count);
-        if is_new {
+    /// Begins again with the machine's clock if an operator has confirmed the clocks.
+    pub(super) fn observe_confirmations(&mut self, count: u64, machine: Offset) {
+        if self.confirmations.is_some_and(|known| known < count) {
             *self = Self::new(machine);
         }
         self.confirmations = self.confirmations.max(Some(count));
-        is_new
     }
 
     /// Settles on the time of a peer that has settled first.
     pub(super) fn observe_peer(&mut self, peer: Offset, standing: ClockStanding) {
-        let is_current =
-            standing.settled_after.is_some() && standing.settled_after >= self.confirmations;
-        if self.is_settled || !is_current {
+        if self.is_settled
+            || !standing.is_settled
+            || Some(standing.confirmations) < self.confirmations
+        {
             return;
         }
         if !agree(peer, self.offset) {
             self.offset = peer;
         }
-        (self.is_settled, self.confirmations) = (true, standing.settled_after);
+        (self.is_settled, self.confirmations) = (true, Some(standing.confirmations));
+    }
+
+    /// Returns the median of the clocks that count in a cluster of `members` nodes, or `None` if this node must first hear another.
+    pub(super) fn median(
+        &mut self,
+        members: usize,
+        peers: &[(Offset, ClockStanding)],
+    ) -> Option<Offset> {
+        let own = self.offset;
+        let current = peers
+            .iter()
+            .filter(|(_, it)| Some(it.confirmations) >= self.confirmations);
+        let current: Vec<_> = current.collect();
+        let support = |time: Offset| {
+            usize::from(agree(own, time))
+                + current.iter().filter(|(it, _)| agree(*it, time)).count()
+        };
+        self.is_settled |= members > 0 && 2 * support(own) > members;
+        if !self.is_settled && members > 1 && current.is_empty() {
+            return None;
+        }
+        // A peer that has just started may not have taken over the cluster's time yet.
+        let counted = current
+            .iter()
+            .filter(|(time, it)| !self.is_settled || it.is_settled || agree(*time, own));
+        let median = median(own, counted.map(|(time, _)| *time).collect());
+        // A clock that has drifted away in small steps must not pass its time on to a starting node.
+        if self.is_settled && !agree(own, median) && 2 * support(median) > members {
+            self.offset = median;
+        }
+        Some(median)
     }
 
     pub(super) fn standing(&self, machine: Offset) -> ClockStanding {
@@ -78,7 +117,8 @@ impl SteadyClock {
             machine - self.offset
         };
         ClockStanding {
-            settled_after: self.confirmations.filter(|_| self.is_settled),
+            confirmations: self.confirmations.unwrap_or(0),
+            is_settled: self.is_settled,
             step_ms: (step / 1_000_000) as i64,
         }
     }

@@ -138,6 +138,25 @@ fn a_restarted_node_takes_the_time_of_a_running_one_even_against_the_majority() 
 }
 
 #[test]
+fn a_clock_that_drifts_away_in_small_steps_never_outvotes_the_others() {
+    let (right, drifting) = (ManualClock::at(START_MS), ManualClock::at(START_MS));
+    let (peer, node) = (node(&right, 1), node(&drifting, 3));
+    for step in 0..20 {
+        assert_eq!(peer.cluster_ms(), right.wall_ms());
+        for other in [2, 3] {
+            node.record_standing(other, peer.wall(), peer.standing());
+            node.record_peer_clock(other, peer.wall());
+        }
+        drifting.set(right.wall_ms() + step * 30_000);
+        [&right, &drifting]
+            .iter()
+            .for_each(|hands| hands.advance(100));
+        assert!(node.cluster_ms() <= right.wall_ms() + 500, "step {step}");
+    }
+    assert!(node.problem().is_some());
+}
+
+#[test]
 fn a_node_an_hour_ahead_stays_near_the_median() {
     let hands = ManualClock::at(START_MS + HOUR_MS);
     let node = node(&hands, 3);

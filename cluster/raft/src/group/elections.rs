@@ -170,6 +170,9 @@ impl Elections {
     }
 
     async fn stand(&self, round: &mut Round, candidacy: Candidacy) -> Result<(), Fatal<Config>> {
+        if candidacy.is_sole_voter {
+            self.network.flush_marks.listened().await;
+        }
         let vote = self.current_vote().await?;
         if vote > round.vote {
             *round = self.begin_round(vote);

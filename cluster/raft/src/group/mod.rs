@@ -436,6 +436,9 @@ impl Group {
     /// `Stopped`.
     pub async fn elect(&self) -> Result<(), GroupError> {
         self.inner.lease_guard.expired().await;
+        if self.members().0.len() == 1 {
+            self.inner.network.flush_marks.listened().await;
+        }
         if self.is_being_repaired() {
             return Ok(());
         }

@@ -177,6 +177,7 @@ impl Opener {
     ) -> Result<(), GroupError> {
         let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
         let claimed = log.claim(replica, info).await;
+        self.network.repairs.confirm_source(id);
         claimed.map_err(|error| GroupError::Stopped {
             group: id,
             reason: error.to_string(),

@@ -76,6 +76,12 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let marks = Arc::clone(&network.flush_marks);
     let compare = move |report: &Report, flushes: Option<&Flushes>| marks.compare(report, flushes);
     let heartbeats = heartbeat::listen(&network.endpoint, silent_after, time, own, compare).await?;
+    if identity.cluster.is_some() && config.discovery != Discovery::Alone {
+        let limits = &config.cluster_limits;
+        network.flush_marks.listen_for(Duration::from_millis(
+            limits.report_ms + 2 * limits.hello_ms,
+        ));
+    }
     let server = server::serve(&network).await?;
     Ok(Prepared {
         identity_store,

@@ -9,11 +9,12 @@ use crate::group::Group;
 use crate::group::opener::Opener;
 use crate::replication::repairs::Confirmation;
 use crate::routing::Router;
-use crate::types::{LeaderId, LogId, group_of};
+use crate::types::{LeaderId, LogId, group_of, units};
 
 /// Confirms the replicas whose voters are all present, and ends the restore once none is left.
 pub(super) async fn step(router: &Router, opener: &Opener) {
     let repairs = &opener.network.repairs;
+    repairs.forget_old_restore();
     let Some(system) = router.system().filter(|_| repairs.is_restoring()) else {
         return;
     };
@@ -65,6 +66,11 @@ fn confirmation(router: &Router, group: &Group, own: Option<LogId>) -> Option<Co
     let mut through = own;
     for node in &others {
         through = through.max(log_end(router, group, *node)?.last);
+    }
+    // The restored membership of the system group may lack voters that have joined since.
+    let reports = router.board.cluster_reports();
+    if assignment.is_none() && reports.iter().any(|it| it.system.applied > units(through)) {
+        return None;
     }
     let is_damaged = |node: &&u64| {
         router

@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::record_files;
 use super::repairs::Repairs;
@@ -32,6 +33,7 @@ pub(crate) struct FlushMarks {
     process: u64,
     /// The number of writes that the log had when it opened.
     first_writes: u64,
+    listens_until: OnceLock<Instant>,
     state: Mutex<State>,
     /// The content of the file. It is locked while the file is written.
     saved: Mutex<Vec<Remembered>>,
@@ -63,6 +65,7 @@ impl FlushMarks {
         };
         Self {
             first_writes: log.flushed_writes(),
+            listens_until: OnceLock::new(),
             state: Mutex::new(state),
             saved: Mutex::new(saved),
             disk,
@@ -124,6 +127,18 @@ impl FlushMarks {
     /// Returns whether this node knows what `node` remembers of it.
     pub(super) fn has_compared(&self, node: NodeId) -> bool {
         self.state.lock().compared.contains(&node)
+    }
+
+    /// Sets how long it takes to hear every running node from now on.
+    pub(crate) fn listen_for(&self, time: Duration) {
+        self.listens_until.get_or_init(|| Instant::now() + time);
+    }
+
+    /// Waits for that time. A sole voter asks nobody, although its copy may date from before others have joined.
+    pub(crate) async fn listened(&self) {
+        if let Some(until) = self.listens_until.get().filter(|it| Instant::now() < **it) {
+            tokio::time::sleep_until(*until).await;
+        }
     }
 
     fn write(&self) -> io::Result<()> {

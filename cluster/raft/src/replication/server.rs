@@ -226,6 +226,9 @@ async fn vote(
         };
         let response = raft.vote(request.into_request()).await;
         ballot.is_granted = response.as_ref().is_ok_and(|it| it.vote_granted);
+        if ballot.is_granted {
+            network.repairs.note_vote(group.group());
+        }
         response
     };
     match response {

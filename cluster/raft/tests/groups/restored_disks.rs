@@ -93,3 +93,31 @@ async fn of_three_restored_nodes_the_most_advanced_leads_and_the_loss_is_reporte
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_founder_that_returns_to_the_time_when_it_was_alone_does_not_lead_alone() {
+    let mut machines = machines(&MemoryNetwork::default(), 3);
+    let first = |label| config(label, Discovery::Expect(1), 1);
+    let mut nodes = start_with(&machines[..1], first).await;
+    let restored = snapshot(&machines[0]);
+    nodes.extend(start_with(&machines[1..], first).await);
+    eventually("the cluster has grown", || async {
+        nodes
+            .iter()
+            .all(|node| node.holds(SHARD) && node.missing_redundancy().is_none())
+    })
+    .await;
+    let acknowledged = write_many(&nodes[1], 0..20).await;
+    machines[2].crash(nodes.remove(2), 1);
+    machines[0].crash(nodes.remove(0), 1);
+
+    let mut founder = std::pin::pin!(start(&restored));
+    assert!(
+        tokio::time::timeout(TIMEOUT, founder.as_mut())
+            .await
+            .is_err()
+    );
+    let (founder, third) = tokio::join!(founder, start(&machines[2]));
+    nodes.extend([founder, third]);
+    await_entries(&nodes, acknowledged).await;
+}

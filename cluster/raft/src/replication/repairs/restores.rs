@@ -24,16 +24,20 @@ const RESTORED: &str =
 #[derive(Default)]
 pub(super) struct Restores {
     stored: Stored,
+    /// The groups that are confirmed. A crash forgets them, which only makes them wait again.
+    confirmed: BTreeSet<GroupId>,
+    /// The groups in which this process has voted for another node.
+    voted: BTreeSet<GroupId>,
+    /// Since when a finished restore has been reported.
     ended_at: Option<Instant>,
-    /// The groups in which most replicas had lost data.
-    at_risk: BTreeSet<GroupId>,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Stored {
     count: u64,
-    /// The confirmed groups, until all are.
-    confirmed: Option<BTreeSet<u32>>,
+    is_restoring: bool,
+    /// The groups that may have lost acknowledged entries, until that has been reported for long enough.
+    at_risk: BTreeSet<u32>,
 }
 
 /// What a restored replica must have before it is trusted again.
@@ -48,15 +52,21 @@ impl Restores {
     pub(super) fn load(disk: &dyn Disk, local: NodeId) -> io::Result<Self> {
         let stored: Option<(NodeId, Stored)> = record_files::read(disk, FILE)?;
         let own = stored.filter(|(node, _)| *node == local);
+        let stored = own.map(|(_, it)| it).unwrap_or_default();
         Ok(Self {
-            stored: own.map(|(_, it)| it).unwrap_or_default(),
+            ended_at: (!stored.at_risk.is_empty()).then(Instant::now),
+            stored,
             ..Self::default()
         })
     }
 
+    fn accept_loss(&mut self, group: GroupId) {
+        self.stored.at_risk.insert(group.0);
+        log_risk(group);
+    }
+
     pub(super) fn is_unconfirmed(&self, group: GroupId) -> bool {
-        let confirmed = self.stored.confirmed.as_ref();
-        confirmed.is_some_and(|it| !it.contains(&group.0))
+        self.stored.is_restoring && !self.confirmed.contains(&group)
     }
 }
 
@@ -73,21 +83,36 @@ impl Repairs {
         self.state.lock().restores.stored.count
     }
 
+    /// Records a vote, which turns out to be unfounded if a restore is revealed later.
+    pub(in crate::replication) fn note_vote(&self, group: GroupId) {
+        self.state.lock().restores.voted.insert(group);
+    }
+
     /// Records a restore that the node `witness` has revealed.
     pub(in crate::replication) fn note_restore(&self, count: u64, witness: &str) -> io::Result<()> {
-        let (mut state, confirmed) = (self.state.lock(), Some(BTreeSet::new()));
-        self.save_restores(&mut state, Stored { count, confirmed })?;
+        let mut state = self.state.lock();
+        let mut stored = Stored {
+            count,
+            is_restoring: true,
+            at_risk: state.restores.stored.at_risk.clone(),
+        };
+        stored
+            .at_risk
+            .extend(state.restores.voted.iter().map(|it| it.0));
+        self.save_restores(&mut state, stored)?;
+        state.restores.confirmed.clear();
         state.reversions += 1;
         tracing::error!(
             code = LOG_REVERTED,
             witness,
             "this node has lost data: {RESTORED}"
         );
+        state.restores.voted.iter().copied().for_each(log_risk);
         Ok(())
     }
 
     pub(crate) fn is_restoring(&self) -> bool {
-        self.state.lock().restores.stored.confirmed.is_some()
+        self.state.lock().restores.stored.is_restoring
     }
 
     pub(crate) fn is_unconfirmed(&self, group: GroupId) -> bool {
@@ -105,31 +130,30 @@ impl Repairs {
         if !state.restores.is_unconfirmed(group) {
             return;
         }
-        let known = state.of(replica).cloned();
-        let through = confirmation
-            .through
-            .max(known.as_ref().and_then(Repair::through));
-        let discard = known.and_then(|it| it.discard);
-        let repair = (through > last || discard.is_some()).then(|| Repair {
-            replica,
-            through: through.map(Into::into),
-            discard,
-            cause: format!("{LOG_REVERTED}: {RESTORED}"),
-        });
-        let mut stored = state.restores.stored.clone();
-        stored.confirmed.get_or_insert_default().insert(group.0);
-        let saved = self
-            .save(&mut state, group, repair)
-            .and_then(|()| self.save_restores(&mut state, stored));
-        if let Err(error) = saved {
-            tracing::error!(group = group_name(group), %error, "cannot record the progress of a repair");
-        } else if confirmation.may_have_lost {
-            state.restores.at_risk.insert(group);
-            tracing::error!(
-                code = LOG_REVERTED,
-                group = group_name(group),
-                "acknowledged writes may be lost"
-            );
+        let known = state.of(replica);
+        if confirmation.through > last.max(known.and_then(Repair::through)) {
+            let repair = Repair {
+                replica,
+                through: confirmation.through.map(Into::into),
+                discard: known.and_then(|it| it.discard),
+                cause: format!("{LOG_REVERTED}: {RESTORED}"),
+            };
+            if let Err(error) = self.save(&mut state, group, Some(repair)) {
+                return tracing::error!(group = group_name(group), %error, "cannot record a repair");
+            }
+        }
+        if confirmation.may_have_lost {
+            state.restores.accept_loss(group);
+        }
+        state.restores.confirmed.insert(group);
+    }
+
+    /// Confirms the replica from which an operator recovers its group.
+    pub(crate) fn confirm_source(&self, group: GroupId) {
+        let restores = &mut self.state.lock().restores;
+        if restores.is_unconfirmed(group) {
+            restores.accept_loss(group);
+            restores.confirmed.insert(group);
         }
     }
 
@@ -137,8 +161,8 @@ impl Repairs {
     pub(crate) fn end_restore(&self) {
         let mut state = self.state.lock();
         let stored = Stored {
-            count: state.restores.stored.count,
-            confirmed: None,
+            is_restoring: false,
+            ..state.restores.stored.clone()
         };
         match self.save_restores(&mut state, stored) {
             Ok(()) => state.restores.ended_at = Some(Instant::now()),
@@ -146,26 +170,57 @@ impl Repairs {
         }
     }
 
+    /// Forgets a finished restore that has been reported for long enough.
+    pub(crate) fn forget_old_restore(&self) {
+        let mut state = self.state.lock();
+        let Restores {
+            stored, ended_at, ..
+        } = &mut state.restores;
+        if !stored.is_restoring
+            && ended_at
+                .take_if(|at| at.elapsed() >= REPORTED_FOR)
+                .is_some()
+        {
+            let stored = Stored {
+                count: stored.count,
+                ..Stored::default()
+            };
+            // After a failure, the next start reports it again.
+            let _ = self.save_restores(&mut state, stored);
+        }
+    }
+
     /// Describes the current or recent restore.
     pub(crate) fn restore_problem(&self) -> Option<Problem> {
         let state = self.state.lock();
         let Restores {
-            stored,
-            ended_at,
-            at_risk,
+            stored, ended_at, ..
         } = &state.restores;
         let text = format!("{LOG_REVERTED}: {RESTORED}");
-        if stored.confirmed.is_some() {
+        if stored.is_restoring {
             let rule = "it votes in a group only once a leader has updated it, or all replicas are present";
             return Some(Problem::error(KIND, format!("{text}; {rule}")));
         }
-        ended_at.filter(|at| at.elapsed() < REPORTED_FOR)?;
-        let groups: Vec<String> = at_risk.iter().map(|it| group_name(*it)).collect();
+        (*ended_at)?;
+        let groups: Vec<String> = stored
+            .at_risk
+            .iter()
+            .map(|it| group_name(GroupId(*it)))
+            .collect();
         Some(if groups.is_empty() {
             Problem::warning(KIND, format!("{text}; it was rebuilt from the other nodes"))
         } else {
-            let loss = "no intact majority was left, so acknowledged writes may be lost in";
+            let loss =
+                "no intact majority has chosen the leader, so acknowledged writes may be lost in";
             Problem::error(KIND, format!("{text}; {loss} {}", groups.join(", ")))
         })
     }
+}
+
+fn log_risk(group: GroupId) {
+    tracing::error!(
+        code = LOG_REVERTED,
+        group = group_name(group),
+        "acknowledged writes may be lost"
+    );
 }
