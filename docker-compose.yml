@@ -12,8 +12,8 @@
 # Every node serves the console at /console; sign in with that token. Traces are at http://localhost:16686.
 # TROUPE_PORTS and JAEGER_PORT select other host ports.
 #
-# `stop` and `up` preserve the data. `down` discards the cluster, because its data volumes are anonymous and new
-# containers cannot find them. They stay on disk until `down --volumes` or `docker volume prune`.
+# Only `down --volumes` deletes the data. Compose forgets `--scale`, so repeat it with every `up`, or write TROUPE_NODES=5
+# into the file `.env`. Without all its nodes, a cluster keeps its data, but some shards may have no quorum.
 
 name: troupe
 
@@ -53,7 +53,7 @@ services:
   troupe:
     image: troupe:local
     build: *image
-    command: ["node"]
+    entrypoint: ["shared-volume-node"]
     environment:
       TROUPE_CLUSTER: demo
       TROUPE_BUS: nats://nats:4222
@@ -69,10 +69,11 @@ services:
       # For commands that you run in the container.
       TROUPE_TOKEN_FILE: /secrets/admin.token
     deploy:
-      replicas: 3
-    # Each container has its own volume. `up` reuses it when it recreates the container, but not after `down`.
+      replicas: ${TROUPE_NODES:-3}
+    # Each node has a directory in this volume, which its log names at the start. After `troupe cluster remove`, delete
+    # that directory, or the next container would start the removed node.
     volumes:
-      - /data
+      - data:/data
       - secrets:/secrets:ro
     # Each container gets one port from this range; `docker compose ps` shows which.
     ports:
@@ -85,4 +86,5 @@ services:
     stop_grace_period: 60s
 
 volumes:
+  data:
   secrets:

@@ -40,6 +40,7 @@ RUN apt-get update \
  && useradd --system --uid 10001 --gid 10001 --no-create-home --shell /usr/sbin/nologin troupe \
  && install -d -o troupe -g troupe -m 700 /data /secrets
 COPY --from=binary /troupe /usr/local/bin/troupe
+COPY deploy/shared-volume-node /usr/local/bin/
 # Fail the build, rather than the container, if the binary needs a newer C library.
 RUN troupe --version
 # Kubernetes can verify `runAsNonRoot` only for a numeric user.

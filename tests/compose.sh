@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the image and docker-compose.yml: starts NATS, Jaeger and three nodes, checks that unauthenticated requests are
 # rejected, sends transactions while the leader is killed, and scales to five nodes. At both sizes it runs the
-# workflow and actors of examples/tracing, and reads their trace from Jaeger.
+# workflow and actors of examples/tracing, and reads their trace from Jaeger. Last, it replaces all containers.
 #
 #   tests/compose.sh                  compile Troupe inside the image, which takes as long as a release build
 #   tests/compose.sh --binary FILE    put an existing binary into the image
@@ -119,6 +119,7 @@ prepare() {
 package_binary() { # directory
   mkdir -p "$1/deploy" "$1/target/packages"
   cp LICENSE-MIT "$1"
+  cp deploy/shared-volume-node "$1/deploy"
   strip --strip-debug -o "$1/target/packages/troupe" "$binary" 2>/dev/null || cp "$binary" "$1/target/packages/troupe"
   # Without BuildKit, Docker also builds unused stages, so remove those that compile.
   sed -e '/ AS node$/d' -e '/ AS compiled$/,/^$/d' deploy/Dockerfile >"$1/deploy/Dockerfile"
@@ -227,6 +228,13 @@ scale_to_five() {
   await 180 "five nodes share the shards" five_share_the_shards
 }
 
+replace_all_containers() {
+  compose down
+  compose up --detach --no-build --scale troupe=5
+  await 120 "five new containers are ready" healthy 5
+  await 60 "they are the same five nodes" five_share_the_shards
+}
+
 # Succeeds if Jaeger has the whole trace of the example, from at least two nodes.
 trace_is_complete() { # trace id
   curl --fail --silent --max-time 5 "http://127.0.0.1:$JAEGER_PORT/api/traces/$1" >"$work/trace" &&
@@ -254,4 +262,6 @@ read_a_trace 3
 scale_to_five
 await 90 "every acknowledged transaction is still counted once" all_processed
 read_a_trace 5
+replace_all_containers
+await 90 "every acknowledged transaction has outlasted the containers" all_processed
 log "passed"

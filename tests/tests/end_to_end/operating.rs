@@ -20,6 +20,7 @@ mod renames;
 mod restarts;
 mod results;
 mod schedules;
+mod shared_volume;
 mod splits;
 mod status_notes;
 mod storage;
