@@ -82,5 +82,7 @@ predicates! {
         stops_at_requests,
         /// The system group records the starts of nodes, and that an operator has confirmed their clocks.
         records_starts,
+        /// A workflow that is a class has one span, in the trace of its start, and its methods link to that span.
+        traces_whole_workflows,
     }
 }

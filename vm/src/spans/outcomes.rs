@@ -39,6 +39,11 @@ impl Recorder {
         error: Option<&SpanError>,
     ) -> TurnSpans {
         if error.is_some() {
+            if let Some(method) = self.return_to_run()
+                && let Some(at) = self.current.and_then(|it| self.position(it.outermost.key))
+            {
+                self.open.spans[at].span.link.get_or_insert(method);
+            }
             // A class or a daemon may have failed outside any span.
             self.parent(None);
         }

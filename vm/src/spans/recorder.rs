@@ -1,6 +1,6 @@
 //! [`Recorder`]: begins and ends the spans of one turn, on a copy of the run's open spans.
 //!
-//! A run that ends has one outermost span. A class has one for each handler. The remaining work of classes and daemons
+//! A run that ends has one outermost span. A class has one for each handler. The remaining work of actors and daemons
 //! is divided into *segments*, each of which lasts until nothing inside it is open, so that no trace grows for ever.
 
 use std::collections::BTreeMap;
@@ -53,8 +53,10 @@ pub(crate) struct Recorder {
     /// The address of the instance, if it can have schedules.
     pub(super) actor: Option<Address>,
     pub(super) origin: Origin,
-    /// Whether the worker is a class or a daemon.
+    /// Whether the worker is an actor or a daemon.
     pub(super) has_segments: bool,
+    /// Whether the worker is a workflow that is a class. All work outside its methods belongs to the span of its run.
+    pub(crate) has_methods_and_run: bool,
     /// Whether an outermost span continues the trace of the input, which a start and a message do.
     continues_origin: bool,
     /// The outermost span of the work that the input continues.
@@ -101,6 +103,7 @@ impl Recorder {
             names_all: context.semantics.names_all_spans(),
             origin,
             has_segments,
+            has_methods_and_run: false,
             continues_origin,
             seed: xxh3_64(identity.as_flattened()),
             ids: 0,
@@ -208,6 +211,40 @@ impl Recorder {
         Some(parent.outermost.key)
     }
 
+    /// Begins the span of a method, which links to the span of its workflow's run.
+    pub(crate) fn begin_handler(&mut self, operation: Operation) -> Option<SpanKey> {
+        let run = self.open_run().map(|at| self.open.spans[at].span.context);
+        let key = self.begin_current(operation, false)?;
+        let span = &mut self.open.spans.last_mut()?.span;
+        span.link = run
+            .filter(|it| it.trace != span.context.trace)
+            .or(span.link);
+        Some(key)
+    }
+
+    /// Returns the position of the run's span, in a workflow that has methods.
+    fn open_run(&self) -> Option<usize> {
+        let mut spans = self.open.spans.iter();
+        spans.position(|it| self.has_methods_and_run && it.span.operation.is_run())
+    }
+
+    /// Makes the rest of the turn belong to the run again, if a method has woken it. Returns the span of that method if it
+    /// is in another trace.
+    pub(super) fn return_to_run(&mut self) -> Option<SpanContext> {
+        let method = self.current().filter(|_| self.has_methods_and_run)?;
+        match self.open_run() {
+            Some(at) => self.resume(at),
+            None => {
+                // The start was not sampled, so the run has no trace to return to.
+                let source = self.origin.sender.or(self.origin.request);
+                self.continues_origin |= source.is_some_and(|it| it.trace == method.trace);
+                self.origin.sent_ms = None;
+                self.begin_run(false);
+            }
+        }
+        Some(method).filter(|it| self.current().is_some_and(|run| run.trace != it.trace))
+    }
+
     /// Begins the span of a run that ends, at its start or at its first input that is sampled.
     pub(crate) fn begin_run(&mut self, is_start: bool) {
         let operation = if is_start {
@@ -309,6 +346,7 @@ impl Recorder {
         around: Option<SpanKey>,
         operation: Operation,
     ) -> Option<SpanKey> {
+        let link = around.map_or_else(|| self.return_to_run(), |_| None);
         let parent = self.parent(around)?;
         if self.open.spans.len() >= OPEN_MAX {
             self.open.has_overflowed = true;
@@ -325,7 +363,7 @@ impl Recorder {
             span: Span {
                 context,
                 parent: Some(parent.context.id),
-                link: None,
+                link,
                 operation,
             },
             outermost: parent.outermost,

@@ -108,7 +108,8 @@ impl Recorder {
         span.link = self
             .origin
             .sender
-            .filter(|it| it.trace != span.context.trace && !is_sleep);
+            .filter(|it| it.trace != span.context.trace && !is_sleep)
+            .or(span.link);
         let ending = if is_sleep && ending == Ending::TimedOut {
             Ending::Finished
         } else {

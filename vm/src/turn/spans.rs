@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use super::turn_by;
-use crate::program::Program;
+use crate::program::{Program, WorkerDefinition};
 use crate::protocol::{CallId, Effect, Input, Intent, Note, Outcome, Turn, TurnContext};
 use crate::spans::{
     Ending, Operation, Origin, Recorder, SpanError, TurnSpans, Wait, WaitKind, type_of,
@@ -32,18 +32,8 @@ pub fn turn_with_spans(
         );
     };
     let is_class = definition.class().is_some();
-    let has_segments = is_class || definition.options.daemon;
-    let is_start = matches!(input, Input::Start { .. } | Input::Restart { .. });
-    let continues_origin = is_start || matches!(input, Input::Message { .. });
-    let mut recorder = Recorder::new(
-        &worker.core,
-        context,
-        origin,
-        (has_segments, continues_origin),
-    );
-    if !has_segments && continues_origin && recorder.current().is_none() {
-        recorder.begin_run(is_start);
-    }
+    let mut recorder = begin(program, definition, worker, (&input, origin), context);
+    let has_segments = recorder.has_segments();
     if !definition.is_async() {
         end_tree_wait(&mut recorder, &input);
     }
@@ -83,6 +73,35 @@ pub fn turn_with_spans(
         }
     };
     (turn, spans)
+}
+
+/// Returns the recorder of a turn, with the span of the run if this input begins it.
+fn begin(
+    program: &Program,
+    definition: &WorkerDefinition,
+    worker: &Worker,
+    (input, origin): (&Input, Origin),
+    context: &TurnContext<'_>,
+) -> Recorder {
+    let is_class = definition.class().is_some();
+    let has_methods_and_run =
+        is_class && program.is_workflow(definition) && context.semantics.traces_whole_workflows();
+    let has_segments = (is_class || definition.options.daemon) && !has_methods_and_run;
+    let is_start = matches!(input, Input::Start { .. } | Input::Restart { .. });
+    let continues_origin = is_start || matches!(input, Input::Message { .. });
+    let mut recorder = Recorder::new(
+        &worker.core,
+        context,
+        origin,
+        (has_segments, continues_origin),
+    );
+    recorder.has_methods_and_run = has_methods_and_run;
+    // The span of a method continues the trace of its message, and the rest of the run follows it.
+    let is_for_run = is_start || continues_origin && !is_class;
+    if !has_segments && is_for_run && recorder.current().is_none() {
+        recorder.begin_run(is_start);
+    }
+    recorder
 }
 
 /// Records the input. The scheduler begins the span of a class's handler, once it accepts the message.

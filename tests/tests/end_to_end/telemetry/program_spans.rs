@@ -315,7 +315,7 @@ fn own_spans_nest_with_steps_and_requests() {
     assert_eq!(server.requests()[0].header("traceparent"), Some(&*sent));
 }
 
-/// Makes a workflow wait for a message. A method of the workflow itself would continue it in that message's trace.
+/// Makes a workflow that is a function wait for a message.
 const INBOX: &str = r#"
 import { FinalError, actor, race, remote, saga, sleep, spawn, step, until, workflow } from "troupe";
 export const Inbox = actor(class {
@@ -580,6 +580,43 @@ fn a_run_shows_its_first_wait_and_a_suspension_by_another_trace() {
     let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("suspended").is_empty());
     let error = trace.named("suspended")[0].tag("otel.status_description");
     assert!(error.unwrap().contains("'km'"), "{error:?}");
+}
+
+#[test]
+fn a_run_that_a_method_has_woken_fails_in_its_own_trace() {
+    let jaeger = Jaeger::start();
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#"import { FinalError, step, until, workflow } from "troupe";
+        const ship = () => step("ship", () => { throw new FinalError("no carrier"); });
+        export const Order = workflow(class {
+          async run() { await until(() => this.isApproved); await ship(); }
+          approve() { this.isApproved = true; }
+        });
+        export const Gift = workflow(class {
+          async run() { await new Promise(resolve => { this.wake = resolve; }); await ship(); }
+          approve() { this.wake(); }
+        });"#;
+    cluster.deploy(&[("order.js", source)]);
+    let by_until = "start Order\n  Order !\n    until\n    waiting: until (waiting)\n    ship !";
+    let by_promise = "start Gift\n  Gift !\n    ship !";
+    let cases = [
+        ("Order", by_until, "until", "a"),
+        ("Gift", by_promise, "ship", "b"),
+    ];
+    for (worker, expected, woken, digit) in cases {
+        let ((_, id), approval) = (start(&cluster, worker), digit.repeat(32));
+        let parent = format!("00-{approval}-00f067aa0ba902b7-01");
+        let (http, body) = (cluster.any().http(), r#"{"type":"approve"}"#);
+        let path = format!("/v1/workers/{worker}/instances/1/messages");
+        http.post_with(&path, &[("traceparent", &parent)], body)
+            .expect(202);
+        let own = assert_outline(&jaeger, &id, expected);
+        assert_eq!(own.named(woken)[0].links[0].0, approval);
+        let method = format!("{worker}.approve");
+        let other = assert_outline(&jaeger, &approval, &format!("send {worker}\n  {method}"));
+        let run = own.named(worker)[0].id.clone();
+        assert_eq!(other.named(&method)[0].links, [(id, run)]);
+    }
 }
 
 #[test]

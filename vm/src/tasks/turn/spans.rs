@@ -178,7 +178,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             self.changes
                 .table
                 .anchors
-                .add(scope, recorder.begin_current(operation(), false));
+                .add(scope, recorder.begin_handler(operation()));
         }
     }
 
