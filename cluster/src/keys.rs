@@ -117,6 +117,9 @@ pub(crate) const FIRST_VERSIONS: [u8; 2] = [SEMANTICS, b'v'];
 /// The aliases of renamed workers, and the undeployed actors whose schedules are held.
 pub(crate) const NAME_CHANGES: [u8; 2] = [META, NAME];
 
+/// The records of the streams that workers consume.
+pub(crate) const STREAMS: [u8; 2] = [META, b's'];
+
 /// The kinds of timers that remove an ended run, and a step's stored result.
 pub(crate) const RETIRE_TIMER: u8 = 4;
 pub(crate) const STEP_RESULT_TIMER: u8 = 12;
@@ -289,6 +292,11 @@ pub(crate) fn pending_migration(namespace: &Namespace, name: &str) -> Vec<u8> {
 /// The key of the routes along which the instances of an actor follow deploys.
 pub(crate) fn routes(namespace: &Namespace, name: &str) -> Vec<u8> {
     Key(pending_migration(namespace, name)).bytes(&[0]).0
+}
+
+/// The key of a worker's position in a stream.
+pub(crate) fn stream(name: &Address, stream: &str) -> Vec<u8> {
+    Key(STREAMS.to_vec()).address(name).text(stream).0
 }
 
 /// The key of the turn limits in effect from a given time.

@@ -110,6 +110,21 @@ impl Default for ShardLimits {
     }
 }
 
+impl ShardLimits {
+    /// Returns the mailbox length at which clients and streams wait. It leaves space for requests in flight and for the
+    /// messages of workers, even if the hard limit is set low.
+    pub(crate) fn busy_mailbox_messages(&self) -> u64 {
+        let half = self.turn.mailbox_messages.div_ceil(2);
+        self.mailbox_soft.min(half).max(1)
+    }
+
+    /// Returns whether a client must wait. Each of the worker's `queued` jobs may still add to the `waiting` messages.
+    pub(crate) fn is_mailbox_busy(&self, waiting: u64, queued: u64) -> bool {
+        waiting >= self.busy_mailbox_messages()
+            || queued > 0 && waiting.saturating_add(queued) >= self.turn.mailbox_messages
+    }
+}
+
 /// The upper bound for the adaptive limit on concurrent requests to one service.
 pub const SERVICE_CONCURRENCY_MAX: u64 = 256;
 
@@ -172,6 +187,13 @@ const _: () = assert!(BODY_BYTES_MAX < INPUT_BYTES_MAX);
 
 /// The maximum number of parcels in a channel batch.
 pub const CHANNEL_BATCH_PARCELS: usize = 1024;
+
+/// The number of a worker's deferred jobs in a shard at which its stream waits: enough to keep background work busy.
+pub const STREAM_QUEUE_JOBS_MAX: u64 = 1_000;
+
+/// The number of command budgets that a batch of a stream may spend, about 8 ms of script. With less, the fixed cost of log
+/// entries would dominate in groups of few shards.
+pub const STREAM_BATCH_SHARES: u64 = 4;
 
 /// The maximum number of replica hashes in a checkpoint comparison, far more than a shard has replicas.
 pub const VERDICT_REPLICAS_MAX: usize = 64;

@@ -44,13 +44,13 @@ pub use instances::{
     InstanceLinks, InstanceView, frame, has_only_deferred_messages, history, instance,
     instance_without_snapshot, instances, is_large, links, next_timer,
 };
-pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};
+pub(crate) use isolation::{rows, values};
 pub use kinds::kind;
 pub(crate) use labels::labels_of_slot;
 pub use labels::{Label, labelled, labels};
 pub(crate) use listing::index_progress;
-pub use mailbox::{QueuedMessage, early_messages, mailbox};
+pub use mailbox::{QueuedMessage, early_messages, mailbox, mailbox_busy};
 pub use messages::{
     WebhookSecret, WebhookSecrets, is_open_request, message, reply, story, webhook_secrets,
 };
@@ -68,7 +68,7 @@ pub use programs::{
     active_program, decoded_program, installed_program, open_states, recent_programs, run,
     scan_program_users, shared_program_version, shown_result,
 };
-pub use receipts::request_of_step;
+pub use receipts::{has_receipt, request_of_step};
 pub use resume::{ResumeFacts, resume_facts};
 pub use routes::route;
 pub use schedules::{schedule_is_paused, scheduled_run};

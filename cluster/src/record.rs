@@ -13,6 +13,7 @@ pub(crate) mod limiter;
 mod meta;
 mod missed;
 mod service;
+mod stream;
 mod waits;
 
 use bytes::Bytes;
@@ -40,6 +41,7 @@ pub use meta::ShardIdentity;
 pub use missed::{MissReason, MissedTimes};
 pub use service::{AttemptError, GateRecord, Rate, RequestState, ServiceLimit};
 pub(crate) use service::{Claim, DispatcherRecord, Permit, RequestRecord, Ticket};
+pub use stream::{ReaderEpoch, StreamMark, StreamRecord};
 pub use waits::{WaitCounts, WaitRecord};
 
 /// The lifecycle status of an instance.

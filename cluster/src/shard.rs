@@ -28,7 +28,7 @@ pub(crate) use state::incarnations::Incarnations;
 pub use state::incarnations::pending_handshake;
 pub(crate) use state::queue::Job;
 pub(crate) use turns::deliver::generated_key;
-pub use turns::deliver::{GENERATED_KEY_PREFIX, is_generated};
+pub use turns::deliver::{GENERATED_KEY_PREFIX, is_generated, select_instance};
 pub(crate) use turns::effects::effects_hash;
 pub use turns::events::Event;
 pub use turns::idle::IDLE_SENDER_KEY;
@@ -612,6 +612,7 @@ impl Shard {
         );
         workers.routing.channels.validate(self.store())?;
         workers.dispatchers.validate(self.store())?;
+        commands::stream::validate(self.store())?;
         workers.cache.validate()
     }
 

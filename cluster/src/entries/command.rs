@@ -7,6 +7,7 @@ mod control;
 mod deadlock;
 mod messages;
 mod routes;
+mod streams;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,7 @@ pub use control::{Control, ControlChange, QuotaChange, Sweep, WorkerAction};
 pub use deadlock::{DeadlockAction, DeadlockRequest};
 pub use messages::{CancelMessageRequest, Due, SendLaterRequest, SendMode, StartOrSendRequest};
 pub use routes::{Hop, Offer, Route};
+pub use streams::{StreamBatch, StreamMessage, StreamReader};
 
 /// A command for a shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -158,6 +160,10 @@ pub enum Command {
     Watch(ReadRequest),
     /// End the [`Command::Watch`] of the same node. Requires semantics version 7.
     Unwatch(ReadRequest),
+    /// Make this the only reader of a stream, and return what earlier ones have delivered. Requires semantics version 8.
+    OpenStream(StreamReader),
+    /// Deliver messages of a stream, as far as their instances can take them. Requires semantics version 8.
+    StreamBatch(Box<StreamBatch>),
 }
 
 /// A request to resume a run.
@@ -268,6 +274,7 @@ impl Command {
                 | Command::Ask(_)
                 | Command::AskExisting(_)
                 | Command::BusMessage(_)
+                | Command::StreamBatch(_)
                 | Command::Start(_)
                 | Command::StartOnce(_)
                 | Command::StartOrSend(_)

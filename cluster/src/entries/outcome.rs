@@ -6,6 +6,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, HybridTime, Incarnation, MessageId, RunId, ShardId};
 
+use crate::record::StreamRecord;
+
 /// The result of one command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
@@ -42,6 +44,22 @@ pub enum Outcome {
     Erased(Erased),
     /// For each checked run that the slice has reached, whether it now has the new program.
     MigratedRuns(Vec<bool>),
+    /// The reply to `OpenStream`, and to a `StreamBatch` of a reader that has been replaced.
+    StreamPosition {
+        /// The shard's record of the stream.
+        record: Box<StreamRecord>,
+        /// The number of the shard's last backup cut.
+        cut: u64,
+    },
+    /// The reply to `StreamBatch`.
+    StreamAccepted {
+        /// The number of messages at the start of the batch that the shard has accepted, now or earlier.
+        count: u32,
+        /// Why the next message must wait. Without it, the rest can follow at once.
+        obstacle: Option<Rejection>,
+        /// The number of the shard's last backup cut.
+        cut: u64,
+    },
 }
 
 /// A step of erasing an instance.

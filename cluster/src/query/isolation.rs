@@ -51,7 +51,7 @@ pub struct UsageCursor {
 }
 
 /// Reads all values under a prefix.
-pub(super) fn values<T: DeserializeOwned>(
+pub(crate) fn values<T: DeserializeOwned>(
     reader: &dyn StateRead,
     prefix: &[u8],
 ) -> Result<Vec<T>, QueryError> {
@@ -82,6 +82,13 @@ fn lanes(
 ) -> Result<impl Iterator<Item = (Address, LaneRecord)>, QueryError> {
     let lanes = rows::<Option<Address>, LaneRecord>(reader, keys::LANES)?.into_iter();
     Ok(lanes.filter_map(|(name, lane)| Some((name?, lane))))
+}
+
+/// Returns the number of deferred jobs of the address's worker.
+pub(super) fn queued_for(reader: &dyn StateRead, address: &Address) -> Result<u64, QueryError> {
+    let worker = address.without_key();
+    let lane = lanes(reader)?.find(|(name, _)| *name == worker);
+    Ok(lane.map_or(0, |(_, lane)| lane.queued()))
 }
 
 /// Returns the instruction budget of a command under fair scheduling, or `None` if fair scheduling is disabled.

@@ -4,6 +4,10 @@ use serde::{Deserialize, Serialize};
 use transport::Address;
 
 use super::instances::summary;
+use super::isolation::queued_for;
+use super::settings::{limits, semantics};
+use crate::codes;
+use crate::entries::outcome::Rejection;
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::Message;
@@ -51,6 +55,24 @@ pub fn mailbox(
         None => false,
     };
     Ok(Some((messages, has_more)))
+}
+
+/// Returns the rejection that a client's message would get now because the instance has too many unprocessed ones.
+pub fn mailbox_busy(
+    reader: &dyn StateRead,
+    address: &Address,
+) -> Result<Option<Rejection>, QueryError> {
+    let waiting = summary(reader, address)?.map_or(0, |record| record.mailbox.waiting);
+    let queued = queued_for(reader, address)?;
+    if !limits(reader)?.is_mailbox_busy(waiting, queued) {
+        return Ok(None);
+    }
+    let wording = crate::wording::of(semantics(reader)?);
+    Ok(Some(Rejection {
+        code: codes::BUSY.to_owned(),
+        message: wording.mailbox_busy(waiting + queued, address),
+        retry_after_ms: Some(1000),
+    }))
 }
 
 /// Returns a page of the messages that wait for the start of `to`, or of any of its runs if it has no key. Each has a

@@ -4,7 +4,7 @@
 //! `shard::requests` writes and expires the receipts.
 
 use serde::{Deserialize, Serialize};
-use transport::MessageId;
+use transport::{Address, MessageId};
 use vm::StepKey;
 
 use crate::codes;
@@ -22,6 +22,36 @@ pub(crate) struct Record {
     pub(crate) digest: [u8; 32],
     pub(crate) outcome: Outcome,
     pub(crate) expires_ms: u64,
+}
+
+/// Returns the hash under which a key is stored.
+pub(crate) fn scope(target: &Address, key: &str) -> [u8; 32] {
+    let mut hasher = blake3::Hasher::new();
+    for part in [
+        target.namespace().as_str(),
+        target.name(),
+        target.key().unwrap_or(""),
+        key,
+    ] {
+        hasher.update(&(part.len() as u32).to_le_bytes());
+        hasher.update(part.as_bytes());
+    }
+    *hasher.finalize().as_bytes()
+}
+
+/// Returns whether the shard has stored the outcome of a request to `target` with this idempotency key, and retains it at
+/// `now_ms`.
+pub fn has_receipt(
+    reader: &dyn StateRead,
+    target: &Address,
+    key: &str,
+    now_ms: u64,
+) -> Result<bool, QueryError> {
+    let idempotency = Idempotency {
+        key: key.to_owned(),
+        digest: [0; 32],
+    };
+    Ok(lookup(reader, &scope(target, key), &idempotency, now_ms)?.is_some())
 }
 
 /// Returns the outcome of an earlier request with this key, or a rejection if that was a different request.

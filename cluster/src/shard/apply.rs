@@ -13,7 +13,7 @@ use crate::entries::entry::{Entry, EntryStamp};
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys;
 use crate::shard::commands::start::IfEnded;
-use crate::shard::commands::{self, send};
+use crate::shard::commands::{self, send, service_report};
 use crate::shard::{Records, Routing, Shard, ShardError, Workers};
 
 impl Shard {
@@ -98,21 +98,17 @@ impl Shard {
             Command::StartOrSend(request) => commands::start::or_send(self, request),
             Command::SendLater(request) => send::later(self, request),
             Command::CancelMessage(request) => send::cancel(self, request),
-            Command::HostReport(report) => {
-                commands::service_report::apply_of_host(&mut self.workers, report)
-            }
+            Command::HostReport(report) => service_report::apply_of_host(&mut self.workers, report),
             Command::Kill(request) => commands::kill::apply(self, request),
             Command::Cancel(request) => commands::kill::cancel(self, request),
             Command::TimerFired => commands::timer::apply(&mut self.workers),
             Command::Expire(timers) => commands::timer::expire(&mut self.workers, timers),
             Command::WithholdRequests => Ok(self.workers.routing.records.withhold_requests()),
             Command::EffectDone(done) if self.workers.routing.records.uses_dispatchers() => {
-                commands::service_report::apply_legacy(&mut self.workers, done)
+                service_report::apply_legacy(&mut self.workers, done)
             }
             Command::EffectDone(done) => super::stored::effect_done::apply(&mut self.workers, done),
-            Command::ServiceReport(report) => {
-                commands::service_report::apply(&mut self.workers, report)
-            }
+            Command::ServiceReport(report) => service_report::apply(&mut self.workers, report),
             Command::ChannelAcked(acked) => commands::channel::apply(&mut self.workers, acked),
             Command::Install(install) => commands::install::apply(&mut self.workers, install),
             Command::Activate(activate) => commands::activate::apply(&mut self.workers, activate),
@@ -130,6 +126,8 @@ impl Shard {
             Command::Handshake(it) => commands::handshake::handshake(&mut self.workers, it),
             Command::HandshakeAck(it) => commands::handshake::handshake_ack(&mut self.workers, it),
             Command::BusMessage(request) => send::from_bus(self, request),
+            Command::OpenStream(reader) => commands::stream::open(self, reader),
+            Command::StreamBatch(batch) => commands::stream::accept(self, batch),
             Command::Call(request) => commands::call::apply(self, request),
             Command::Cut(number) => commands::cut::apply(self, *number),
             Command::Pause(request) => commands::pause::apply(self, request),

@@ -34,6 +34,7 @@ pub(crate) mod service_report;
 pub(crate) mod set_semantics;
 pub(crate) mod slice;
 pub(crate) mod start;
+pub(crate) mod stream;
 pub(crate) mod time_zones;
 pub(crate) mod timer;
 

@@ -174,22 +174,33 @@ impl Workers {
         if address.key().is_none() {
             return Ok(None);
         }
+        let waiting = self.mailbox_length(address)?;
+        let records = &self.routing.records;
+        let (messages, is_busy) = if records.semantics.protects_mailboxes() {
+            let (waiting, queued) = (waiting.unwrap_or(0), self.routing.queued_for(address));
+            (
+                waiting + queued,
+                records.limits.is_mailbox_busy(waiting, queued),
+            )
+        } else {
+            let is_busy = waiting.is_some_and(|it| it >= records.limits.mailbox_soft);
+            (waiting.unwrap_or(0), is_busy)
+        };
+        Ok(is_busy.then(|| Rejection {
+            code: codes::BUSY.to_owned(),
+            message: records.wording().mailbox_busy(messages, address),
+            retry_after_ms: Some(1000),
+        }))
+    }
+
+    /// Returns the number of messages in an instance's mailbox, or `None` if the instance does not exist.
+    pub(crate) fn mailbox_length(&mut self, address: &Address) -> Result<Option<u64>, ShardError> {
         let Some((handle, instance)) = self.take(address)? else {
             return Ok(None);
         };
         let waiting = instance.record.mailbox.waiting;
         self.cache.put(handle, instance);
-        Ok(
-            (waiting >= self.routing.records.limits.mailbox_soft).then(|| Rejection {
-                code: codes::BUSY.to_owned(),
-                message: self
-                    .routing
-                    .records
-                    .wording()
-                    .mailbox_busy(waiting, address),
-                retry_after_ms: Some(1000),
-            }),
-        )
+        Ok(Some(waiting))
     }
 
     /// Returns whether the instance is running, or `None` if it does not exist.

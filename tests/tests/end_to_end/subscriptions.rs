@@ -1,5 +1,5 @@
 //! Tests the `subscribe` worker option: a message on a NATS subject is delivered through only one node, and a JetStream
-//! message is processed exactly once across node failures.
+//! message is processed once and in order, and waits in its stream while its instance is busy.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
@@ -85,7 +85,7 @@ export const Shop = act(() => whileLoop(() => waitFor(() => true, order =>
 }
 
 #[test]
-fn a_stream_is_processed_once_across_the_failure_of_each_node() {
+fn a_stream_is_processed_once_and_in_order_across_failures_and_splits() {
     let options = Options {
         jetstream: true,
         ..Options::default()
@@ -112,19 +112,27 @@ fn a_stream_is_processed_once_across_the_failure_of_each_node() {
     // Kill each node in turn, so that one kill hits the consuming node while it has unacknowledged messages.
     for killed in 0..3 {
         let before = killed * 200;
-        publish(&mut client, before + 1..=before + 200);
+        publish(&mut client, before + 1..=before + 100);
         let other = cluster.nodes[(killed as usize + 1) % 3].http();
         until("the first orders of the batch", TIMEOUT, || {
             (all(&other).len() as u64 > before).then_some(())
         });
+        until("the split", TIMEOUT, || {
+            let split = other.post("/v1/cluster/split", &json!({ "groups": killed + 2 }));
+            (split.status == 200).then_some(())
+        });
+        publish(&mut client, before + 101..=before + 200);
         cluster.nodes[killed as usize].kill();
         cluster.nodes[killed as usize].restart();
         until("all orders published so far", 4 * TIMEOUT, || {
             (all(&other).len() as u64 >= before + 200).then_some(())
         });
     }
-    let numbers = all(&cluster.nodes[0].http());
-    assert_eq!(numbers, (1..=600).collect::<Vec<u64>>());
+    for customer in 0..4 {
+        let expected: Vec<u64> = (1..=600).filter(|it| it % 4 == customer).collect();
+        let node = cluster.nodes[0].http();
+        assert_eq!(received(&node, &format!("c{customer}")), expected);
+    }
 }
 
 fn jetstream(client: &mut NatsClient, call: &str, body: &Value) -> Value {
@@ -163,15 +171,22 @@ fn await_orders(node: &HttpClient, expected: &[u64]) {
     assert_eq!(received(node, "ann"), expected);
 }
 
-/// Starts one node with a stream, and waits until its worker has received the orders 1 to 3.
-fn start_with_three_orders(retention: &str) -> (Cluster, NatsClient) {
+/// Starts one node, whose mailboxes are busy with five messages and full with ten, and creates the stream.
+fn start_with_stream(retention: &str) -> (Cluster, NatsClient) {
     let options = Options {
         jetstream: true,
+        settings: "[limits]\nmailbox_messages = 10\n".to_owned(),
         ..Options::default()
     };
     let mut cluster = Cluster::start(1, &options);
     let mut client = NatsClient::connect(cluster.bus().port());
     make_stream_with_retention(&mut client, retention);
+    (cluster, client)
+}
+
+/// Starts one node with a stream, and waits until its worker has received the orders 1 to 3.
+fn start_with_three_orders(retention: &str) -> (Cluster, NatsClient) {
+    let (cluster, mut client) = start_with_stream(retention);
     cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
     order(&mut client, &[1, 2, 3]);
     await_orders(&cluster.any().http(), &[1, 2, 3]);
@@ -265,4 +280,94 @@ fn unusual_subjects_and_headers_do_not_stall_a_stream() {
     client.write_raw(b"HPUB orders.new 22 51\r\nNATS/1.0\r\nCity: Z\xfc\r\n\r\n".as_slice());
     client.write_raw(b"{\"customer\":\"ann\",\"number\":6}\r\n");
     await_orders(&node, &[1, 2, 3, 4, 5, 6]);
+}
+
+const ANN: &str = "/v1/workers/Orders/instances/ann";
+
+#[test]
+fn a_busy_instance_holds_back_its_stream_and_the_clients_of_its_name() {
+    let (cluster, mut client) = start_with_three_orders("limits");
+    let node = cluster.any().http();
+    let send = |key: &str, order: Value| {
+        let headers = [("Idempotency-Key", key)];
+        node.post_with("/v1/workers/Orders/messages", &headers, &order.to_string())
+    };
+    let fourth = json!({ "customer": "ann", "number": 4 });
+    node.post(&format!("{ANN}/pause"), &json!({})).expect(200);
+    send("accepted", fourth.clone()).expect(202);
+    let all: Vec<u64> = (1..=40).collect();
+    order(&mut client, &all[4..]);
+    until("all but four orders to wait", TIMEOUT, || {
+        let info = consumer(&mut client);
+        let acknowledged = info["ack_floor"]["stream_seq"].as_u64().unwrap();
+        assert!(acknowledged <= 7, "{info}");
+        (acknowledged == 7 && info["num_ack_pending"] == 32).then_some(())
+    });
+
+    send("new", fourth.clone()).expect_problem(429, "E-busy");
+    let subject = format!("troupe.{}.default.worker.Orders", cluster.name);
+    let response = client.request(&subject, &fourth.to_string(), TIMEOUT);
+    assert_eq!(response.unwrap().header("Troupe-Status"), Some("429"));
+    assert_eq!(send("accepted", fourth).expect(202).body["duplicate"], true);
+    send("other", json!({ "customer": "bob", "number": 1 })).expect(202);
+
+    node.post(&format!("{ANN}/resume"), &json!({})).expect(200);
+    await_orders(&node, &all);
+    assert_eq!(node.get("/v1/dead-letters").body["dead_letters"], json!([]));
+}
+
+#[test]
+fn a_subscription_that_returns_with_another_key_keeps_its_position() {
+    let (cluster, mut client) = start_with_three_orders("limits");
+    let node = cluster.any().http();
+    // Bob's order is accepted ahead of the last of Ann's, so the position is more than one number.
+    node.post(&format!("{ANN}/pause"), &json!({})).expect(200);
+    order(&mut client, &[4, 5, 6, 7, 8, 9]);
+    client.publish("orders.new", None, r#"{"customer":"bob","number":10}"#);
+    until("Bob's order and five of Ann's", TIMEOUT, || {
+        let is_waiting = consumer(&mut client)["num_ack_pending"] == 1;
+        (is_waiting && received(&node, "bob") == [10]).then_some(())
+    });
+
+    cluster.deploy(&[("orders.js", &listener("unused"))]);
+    until("the consumer to be deleted", TIMEOUT, || {
+        let all = jetstream(&mut client, "CONSUMER.LIST.ORDERS", &json!({}));
+        (all["total"] == 0).then_some(())
+    });
+    order(&mut client, &[11]);
+    let by_one_key = listener("jetstream:ORDERS").replace("o.customer ?? ", "");
+    cluster.deploy(&[("orders.js", &by_one_key)]);
+    until("the last order", TIMEOUT, || {
+        received(&node, "unknown")
+            .contains(&json!(11))
+            .then_some(())
+    });
+    assert_eq!(received(&node, "unknown"), [9, 11]);
+}
+
+#[test]
+fn a_stream_continues_from_the_consumer_of_the_last_release() {
+    for retention in ["limits", "interest", "workqueue"] {
+        let (cluster, mut client) = start_with_stream(retention);
+        let subject = format!("troupe.{}.default.stream.Orders", cluster.name);
+        let name = subject.replace('.', "+");
+        let config = json!({
+            "durable_name": name, "deliver_subject": "old", "ack_policy": "explicit", "max_ack_pending": 2,
+        });
+        let create = format!("CONSUMER.DURABLE.CREATE.ORDERS.{name}");
+        let settings = json!({ "stream_name": "ORDERS", "config": config });
+        jetstream(&mut client, &create, &settings);
+        order(&mut client, &[1, 2, 3, 4]);
+        // The old node has acknowledged the first order, and stops with the next two in flight.
+        let mut old = NatsClient::connect(cluster.nats.as_ref().unwrap().port());
+        old.subscribe("old", None);
+        let first = old.next(TIMEOUT).unwrap();
+        old.publish(&first.reply.unwrap(), None, "+ACK");
+        (0..2).for_each(|_| drop(old.next(TIMEOUT).unwrap()));
+        drop(old);
+
+        cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
+        await_orders(&cluster.any().http(), &[2, 3, 4]);
+        assert_eq!(consumer(&mut client)["name"], format!("{name}+pull"));
+    }
 }

@@ -82,6 +82,10 @@ predicates! {
         stops_at_requests,
         /// The system group records the starts of nodes, and that an operator has confirmed their clocks.
         records_starts,
+        /// A client's message is rejected if it could overflow a mailbox, also behind deferred jobs or through a bare name.
+        protects_mailboxes,
+        /// The messages of a stream go straight to the shards of their instances, which store the position.
+        stores_stream_positions,
         /// A workflow that is a class has one span, in the trace of its start, and its methods link to that span.
         traces_whole_workflows,
     }

@@ -76,6 +76,7 @@ impl Protocol for ShardProtocol {
                 | Command::AskExisting(send)
                 | Command::BusMessage(send) => send.body.bytes().len(),
                 Command::SendLater(later) => later.send.body.bytes().len(),
+                Command::StreamBatch(batch) => batch.messages.iter().map(|it| it.bytes()).sum(),
                 Command::HostReport(report) => report.event.bytes(),
                 Command::Start(start)
                 | Command::StartOnce(start)
@@ -156,6 +157,7 @@ impl Protocol for ShardProtocol {
             | Command::Ask(send)
             | Command::AskExisting(send) => Some(&send.to),
             Command::SendLater(later) => Some(&later.send.to),
+            Command::StreamBatch(batch) => Some(&batch.reader.name),
             Command::Start(start)
             | Command::StartOnce(start)
             | Command::StartOrSend(StartOrSendRequest { start, .. }) => Some(&start.to),

@@ -3,33 +3,16 @@
 //! A key is scoped to a namespace and a target, and is retained for `idempotency_ms` of shard time. Reusing it for a
 //! different request is rejected.
 
-use transport::Address;
-
 use crate::entries::outcome::{Outcome, Receipt};
 use crate::keys::{self, decode};
 use crate::query::receipts::Record;
-pub(crate) use crate::query::receipts::lookup;
+pub(crate) use crate::query::receipts::{lookup, scope};
 use crate::record::Meta;
 use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
 
 /// The number of expired keys that one request removes. It is more than a request adds, so they cannot accumulate.
 const SWEPT_PER_REQUEST: usize = 4;
-
-/// Returns the hash under which a key is stored.
-pub(crate) fn scope(target: &Address, key: &str) -> [u8; 32] {
-    let mut hasher = blake3::Hasher::new();
-    for part in [
-        target.namespace().as_str(),
-        target.name(),
-        target.key().unwrap_or(""),
-        key,
-    ] {
-        hasher.update(&(part.len() as u32).to_le_bytes());
-        hasher.update(part.as_bytes());
-    }
-    *hasher.finalize().as_bytes()
-}
 
 /// Stores a request's outcome under the hash of its idempotency key until `expires_ms`.
 pub(crate) fn remember(

@@ -16,7 +16,7 @@ pub(crate) struct InstructionBudget {
     spent: u64,
     /// The budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
     pub(crate) share: Option<u64>,
-    /// The budget of the current command, if it is a `Command::Slice` of background work.
+    /// The budget of the current command, if it is a `Command::Slice` of background work or a batch of a stream.
     pub(crate) slice: Option<u64>,
     pool: Pool,
     /// The instructions that each job of the command is charged beyond `delivery_instructions`.

@@ -7,10 +7,9 @@ use transport::Address;
 use vm::Cause;
 
 use crate::engine::WorkerFacts;
-use crate::entries::command::GatewayHeader;
-use crate::entries::command::StartRequest;
+use crate::entries::command::{GatewayHeader, StartRequest, StreamReader};
 use crate::message::{Body, Message, Spawn};
-use crate::record::InstanceRecord;
+use crate::record::{InstanceRecord, StreamMark};
 use crate::shard::state::rounds::Work;
 use crate::shard::turns::deliver::is_generated;
 use crate::shard::{Records, Routing, ShardError};
@@ -177,6 +176,13 @@ pub(in crate::shard) fn in_round(first: Cause, round: u64) -> Cause {
         return first;
     }
     Cause::new(crate::hash::linked(&first.id, 0, &round.to_le_bytes()))
+}
+
+/// Returns the cause of a message from a stream, which is the same if the stream is read again after a restore.
+pub(in crate::shard) fn stream_cause(reader: &StreamReader, mark: StreamMark) -> Cause {
+    let StreamMark { sequence, time_ns } = mark;
+    let key = format!("jetstream:{}:{sequence}:{time_ns}", reader.stream);
+    cause_of(&reader.name, &[0; 32], &key)
 }
 
 fn scheduled_cause(run: &Address) -> Cause {

@@ -292,7 +292,7 @@ impl Records {
             self.leave_script(false);
             self.charge(instructions);
             key
-        } else if facts.daemon || facts.accumulates && self.semantics.follows_tree_rules() {
+        } else if has_one_instance(facts, self.semantics) {
             Ok(DEFAULT_KEY.to_owned())
         } else {
             Ok(match message.intent.call_id() {
@@ -358,6 +358,32 @@ impl Routing {
         }
         self.send_to(target, parcel)
     }
+}
+
+/// Returns whether all messages to the name of a worker without a `key` function reach the same instance.
+fn has_one_instance(facts: WorkerFacts, semantics: vm::Semantics) -> bool {
+    facts.daemon || facts.accumulates && semantics.follows_tree_rules()
+}
+
+/// Returns the instance to which the home shard of `name` would route a client's message with this id, or `None` if it would
+/// refuse the message.
+pub fn select_instance(
+    program: &dyn Program,
+    name: &Address,
+    (id, body): (transport::MessageId, &Body),
+    limits: &vm::Limits,
+    semantics: vm::Semantics,
+) -> Option<Address> {
+    let facts = program.worker(name.name()).filter(|it| !it.reactive)?;
+    let key = if facts.keyed {
+        let key = program.key_of(name.name(), body, limits, semantics, &mut 0);
+        key.ok()?
+    } else if has_one_instance(facts, semantics) {
+        DEFAULT_KEY.to_owned()
+    } else {
+        generated_key(id)
+    };
+    name.with_key(key).ok()
 }
 
 /// Returns whether the runtime generated the address's key.

@@ -33,6 +33,11 @@ impl Records {
         self.budget.limit(self.limits.command_instructions)
     }
 
+    /// Returns whether the current command may run another job.
+    pub(in crate::shard) fn has_budget(&self) -> bool {
+        self.budget.spent() < self.spent_max()
+    }
+
     fn is_over_quota(&self, name: &Address) -> bool {
         let quota = self.quotas.get(name.namespace());
         quota.is_some_and(|quota| quota.is_full() || quota.is_throttled(self.now_ms))

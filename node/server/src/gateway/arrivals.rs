@@ -61,15 +61,26 @@ impl Gateway {
         if home == shard {
             return Ok(false);
         }
+        let sent = self.await_channel(home, shard).await?;
+        Ok(sent.is_some_and(|sent| sent > 0))
+    }
+
+    /// Waits until `shard` has received all that `home` has sent it so far, and returns how many messages those are. Returns
+    /// `None` on timeout.
+    pub(crate) async fn await_channel(
+        &self,
+        home: ShardId,
+        shard: ShardId,
+    ) -> Result<Option<u64>, GatewayError> {
         let deadline = Instant::now() + ARRIVAL_MAX;
         let sent = self.position(home, Sent { to: shard }).await?;
         let mut backoff = Backoff::default();
         while self.position(shard, Received { from: home }).await? < sent {
             if !backoff.sleep_before(deadline).await {
-                return Ok(false);
+                return Ok(None);
             }
         }
-        Ok(sent > 0)
+        Ok(Some(sent))
     }
 
     async fn position(

@@ -117,16 +117,18 @@ async fn admit(
         },
     };
     let waits = delivery.wait == Wait::Reply;
-    let mut admitted = gateway
-        .send(&SendCall {
-            to,
-            body,
-            existing: false,
-            expects_reply: waits,
-            from_subscription: false,
-            delivery,
-        })
-        .await?;
+    let call = SendCall {
+        to,
+        body,
+        existing: false,
+        expects_reply: waits,
+        from_subscription: false,
+        delivery,
+    };
+    let mut admitted = match message.reply {
+        Some(_) => gateway.send(&call).await?,
+        None => gateway.send_unchecked(&call).await?,
+    };
     if waits && let Some(replied) = gateway.wait_for_reply(&mut admitted).await? {
         let value = replied.value(&admitted)?;
         let value = serde_json::from_str(value.as_str()).unwrap_or_default();

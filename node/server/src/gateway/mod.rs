@@ -77,6 +77,7 @@ pub use resume::ResumePlans;
 pub(crate) use resume::group::{GroupDecision, undecided_suspension};
 pub(crate) use route::group_range;
 pub(crate) use waits::WAIT_MAX;
+pub(crate) use writes::InstanceSelector;
 
 /// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);

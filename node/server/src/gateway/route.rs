@@ -64,12 +64,21 @@ impl Gateway {
         shard: ShardId,
         command: Command,
     ) -> Result<Outcome, GatewayError> {
-        let submitted = self
-            .groups
-            .submit(shard, vec![command], HANDOVER_DEADLINE)
-            .await;
+        self.propose_after_cut(shard, 0, command).await
+    }
+
+    /// Like [`Gateway::propose`], for a command that depends on what other shards did after this backup cut.
+    pub(crate) async fn propose_after_cut(
+        &self,
+        shard: ShardId,
+        cut: u64,
+        command: Command,
+    ) -> Result<Outcome, GatewayError> {
+        let commands = cluster::cut::marked(cut, command);
+        let submitted = self.groups.submit(shard, commands, HANDOVER_DEADLINE).await;
         let context = || format!("shard {shard} did not accept the request");
-        Ok(only(submitted.map_err(|error| refusal(error, &context()))?))
+        let outcomes = submitted.map_err(|error| refusal(error, &context()));
+        Ok(outcomes?.pop().expect("each command has an outcome"))
     }
 
     /// Makes `at` the first shard of a group, and waits until that group has a leader.

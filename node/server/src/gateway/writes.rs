@@ -2,7 +2,9 @@
 
 mod delayed;
 mod leftovers;
+mod selection;
 mod span;
+mod streams;
 mod users;
 
 use cluster::codes;
@@ -18,6 +20,7 @@ use transport::{Address, MessageId, ShardId, Stamp};
 use super::idempotency::{PropertyOrder, idempotency, is_reused};
 use super::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall};
 use super::{Gateway, GatewayError};
+pub(crate) use selection::InstanceSelector;
 use span::RequestSpan;
 use vm::Semantics;
 
@@ -27,6 +30,14 @@ impl Gateway {
     /// # Errors
     /// If the shard rejects the message or no leader accepts it in time.
     pub async fn send(&self, call: &SendCall) -> Result<Admitted, GatewayError> {
+        let key = call.delivery.idempotency_key.as_deref();
+        self.require_space(&call.to, &call.body, key).await?;
+        self.send_unchecked(call).await
+    }
+
+    /// Like [`Gateway::send`], for a sender that cannot be asked to wait. Its message to a bare name is better kept in a
+    /// long mailbox, or even as a dead letter, than dropped.
+    pub(crate) async fn send_unchecked(&self, call: &SendCall) -> Result<Admitted, GatewayError> {
         if call.existing && !self.supports(Semantics::has_conditional_commands) {
             return Err(self.upgrade_in_progress());
         }
@@ -50,8 +61,10 @@ impl Gateway {
     /// As for [`Gateway::send`].
     pub async fn deliver_webhook(&self, call: WebhookCall) -> Result<Admitted, GatewayError> {
         self.require_receiver(&call.to).await?;
-        let (to, body) = (call.to, self.body(call.body)?);
         let key = call.id.as_deref().map(Idempotency::of_webhook);
+        let stored_key = key.as_ref().map(|it| it.key.as_str());
+        self.require_space(&call.to, &call.body, stored_key).await?;
+        let (to, body) = (call.to, self.body(call.body)?);
         let (to, body, key, trace) = (&to, &body, &key, call.trace.as_ref());
         let send = |command: fn(SendRequest) -> Command| async move {
             let gateway = self.header(trace, key.clone())?;
@@ -78,7 +91,7 @@ impl Gateway {
     }
 
     /// Encodes a value for the log. An oversized value is rejected here, before anything is logged.
-    pub(super) fn body(&self, value: vm::Data) -> Result<Body, GatewayError> {
+    pub(crate) fn body(&self, value: vm::Data) -> Result<Body, GatewayError> {
         let of_shards = usize::try_from(self.limits().message_bytes).unwrap_or(usize::MAX);
         let max = of_shards.min(self.message_bytes_max);
         let mut body = Body::from_data(value.clone());
@@ -357,6 +370,8 @@ impl Gateway {
             | Outcome::Wanted(_)
             | Outcome::Migrated(_)
             | Outcome::MigratedRuns(_)
+            | Outcome::StreamPosition { .. }
+            | Outcome::StreamAccepted { .. }
             | Outcome::Controlled(_)
             | Outcome::Erased(_)
             | Outcome::ChannelExpectsInCut { .. } => {

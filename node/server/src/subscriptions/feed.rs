@@ -1,4 +1,4 @@
-//! Delivers messages from a NATS subject or stream to a worker through the gateway.
+//! Delivers messages from a NATS subject to a worker, through the shard of its name.
 //!
 //! Messages are submitted in the order in which they arrive. Rejected ones are logged and counted.
 
@@ -74,14 +74,14 @@ pub(super) async fn deliver(
         from_subscription: true,
         delivery,
     };
-    gateway.send(&call).await.map(|_| ())
+    gateway.send_unchecked(&call).await.map(|_| ())
 }
 
 /// Parses a payload as JSON, or else as a string.
 ///
 /// The publisher gets no response and cannot correct the payload, so parsing is lenient: long integer ids become
 /// strings, and keys may start with `$`.
-fn body(gateway: &Gateway, payload: &[u8]) -> Result<vm::Data, GatewayError> {
+pub(super) fn body(gateway: &Gateway, payload: &[u8]) -> Result<vm::Data, GatewayError> {
     let text = vm::data::decode_text(payload);
     let text = text.map_err(|error| GatewayError::BadBody(error.to_string()))?;
     match vm::data::parse_foreign_json(&text, gateway.limits(), true) {

@@ -1,7 +1,7 @@
 //! Implements the `subscribe` option, which delivers messages from a NATS subject or JetStream stream to a worker.
 //!
-//! The leader of the shard that routes the worker's name runs the subscription. During a leader change, two nodes may
-//! share its messages. A node failure may lose messages from a plain subject; each stream message is processed once.
+//! The leader of one shard runs each subscription. During a leader change, two nodes may run it at once. A node failure
+//! may lose messages from a plain subject; each stream message is processed once.
 
 mod feed;
 mod jetstream;
@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::SystemState;
+use cluster::{ProgramId, SystemState};
 use tokio::task::JoinHandle;
-use transport::Address;
+use transport::{Address, NodeId, ShardId};
 use vm::options::Subscription;
 
 use crate::gateway::Gateway;
@@ -23,7 +23,7 @@ pub use status::{FailingSubscription, Subscriptions};
 /// How often a node checks which subscriptions it should run. Bounds how long one is unserved after an election.
 const RECONCILE_EVERY: Duration = Duration::from_millis(500);
 
-/// Spawns a task that runs each worker's subscription while this node leads the shard that routes its name.
+/// Spawns a task that runs each worker's subscription while this node leads the shard that is chosen for it.
 #[must_use]
 pub fn serve_subscriptions(
     gateway: &Arc<Gateway>,
@@ -48,10 +48,18 @@ pub fn serve_subscriptions(
 struct Running {
     statuses: Arc<Subscriptions>,
     name: Address,
+    plan: Plan,
+    task: JoinHandle<()>,
+}
+
+/// How a subscription runs. A change restarts it.
+#[derive(Clone, PartialEq)]
+struct Plan {
     subscription: Subscription,
     /// Whether the namespace's policy allows the subscription.
     is_allowed: bool,
-    task: JoinHandle<()>,
+    /// The program with which the reader of a stream selects instances. `None` if the shard of the name selects them.
+    program: Option<ProgramId>,
 }
 
 impl Running {
@@ -59,13 +67,12 @@ impl Running {
         gateway: &Arc<Gateway>,
         statuses: &Arc<Subscriptions>,
         name: Address,
-        subscription: Subscription,
-        is_allowed: bool,
+        plan: Plan,
     ) -> Running {
-        let status = statuses.register(&name, &subscription);
+        let status = statuses.register(&name, &plan.subscription);
         let (to, worker) = (Arc::clone(gateway), name.clone());
-        let task = match subscription.clone() {
-            _ if !is_allowed => tokio::spawn(async move {
+        let task = match plan.subscription.clone() {
+            _ if !plan.is_allowed => tokio::spawn(async move {
                 let namespace = worker.namespace();
                 status.set_failing(&format!(
                     "workers in namespace `{namespace}` may not subscribe to it; ask an administrator to add it \
@@ -77,14 +84,13 @@ impl Running {
                 tokio::spawn(feed::consume(to, worker, subject, status))
             }
             Subscription::Stream(stream) => {
-                tokio::spawn(jetstream::consume(to, worker, stream, status))
+                tokio::spawn(jetstream::consume(to, worker, stream, plan.program, status))
             }
         };
         Running {
             statuses: Arc::clone(statuses),
             name,
-            subscription,
-            is_allowed,
+            plan,
             task,
         }
     }
@@ -105,18 +111,19 @@ fn reconcile(
     state: &SystemState,
     running: &mut BTreeMap<Address, Running>,
 ) {
-    let all = subscriptions(state);
-    let is_allowed =
-        |name: &Address, wanted: &Subscription| egress.may_subscribe(name.namespace(), wanted);
-    let leads = |name: &Address| {
-        let home = gateway.shard_of(name);
+    let all = plans(state, egress);
+    let leads = |name: &Address, plan: &Plan| {
+        let shard = gateway.shard_of(name).map(|home| match plan.program {
+            Some(_) => reader_shard(state, home),
+            None => home,
+        });
         // A stream forgets the messages that it has had acknowledged, so a paused cluster must not consume any.
-        !state.is_paused() && home.is_ok_and(|home| gateway.groups().leads(home))
+        !state.is_paused() && shard.is_ok_and(|shard| gateway.groups().leads(shard))
     };
     running.retain(|name, served| {
         let wanted = all.get(name);
-        if wanted != Some(&served.subscription)
-            && let Subscription::Stream(stream) = &served.subscription
+        if wanted.map(|plan| &plan.subscription) != Some(&served.plan.subscription)
+            && let Subscription::Stream(stream) = &served.plan.subscription
         {
             // The worker was undeployed or no longer subscribes to this stream.
             tokio::spawn(jetstream::delete_consumer(
@@ -125,16 +132,27 @@ fn reconcile(
                 stream.clone(),
             ));
         }
-        let is_same = served.is_allowed == is_allowed(name, &served.subscription);
-        wanted == Some(&served.subscription) && is_same && leads(name)
+        wanted == Some(&served.plan) && leads(name, &served.plan)
     });
-    for (name, subscription) in all {
-        if !running.contains_key(&name) && leads(&name) {
-            let allowed = is_allowed(&name, &subscription);
-            let started = Running::start(gateway, statuses, name.clone(), subscription, allowed);
+    for (name, plan) in all {
+        if !running.contains_key(&name) && leads(&name, &plan) {
+            let started = Running::start(gateway, statuses, name.clone(), plan);
             running.insert(name, started);
         }
     }
+}
+
+/// Returns the shard whose leader reads a stream. The reader sees every message, so it belongs on a node with few replicas.
+/// Among equals, the search starts at the worker's home shard, which spreads the readers of different workers.
+fn reader_shard(state: &SystemState, home: ShardId) -> ShardId {
+    let replicas_on = |node: &NodeId| {
+        let groups = state.groups.values();
+        groups.filter(|it| it.replicas.contains(node)).count()
+    };
+    let own = state.group_of(home);
+    let groups = state.groups.range(own..).chain(state.groups.range(..own));
+    let lightest = groups.min_by_key(|(_, group)| replicas_on(&group.preferred_leader));
+    lightest.map_or(home, |(first, _)| *first)
 }
 
 fn note_rejections(
@@ -144,16 +162,21 @@ fn note_rejections(
 ) {
     let refused = gateway.bus().rejected_patterns();
     for (name, served) in running {
-        let is_refused = refused.iter().any(|pattern| match &served.subscription {
-            Subscription::Subject(subject) => pattern == subject,
-            Subscription::Stream(_) => pattern == gateway.groups().subjects().stream(name).as_str(),
-        });
+        let is_refused = refused
+            .iter()
+            .any(|pattern| match &served.plan.subscription {
+                Subscription::Subject(subject) => pattern == subject,
+                Subscription::Stream(_) => {
+                    let subject = gateway.groups().subjects().stream(name);
+                    pattern.trim_end_matches(".*") == subject.as_str()
+                }
+            });
         statuses.set_refused(name, is_refused);
     }
 }
 
 /// Returns the subscriptions of all deployed workers.
-fn subscriptions(state: &SystemState) -> BTreeMap<Address, Subscription> {
+fn plans(state: &SystemState, egress: &EgressPolicy) -> BTreeMap<Address, Plan> {
     let mut found = BTreeMap::new();
     for ((namespace, name), active) in &state.names {
         let program = state.programs.get(&active.program);
@@ -163,8 +186,46 @@ fn subscriptions(state: &SystemState) -> BTreeMap<Address, Subscription> {
         });
         let address = Address::bare(namespace.clone(), name.as_str());
         if let (Some((_, subscription)), Ok(address)) = (declared, address) {
-            found.insert(address, subscription.clone());
+            let has_reader = matches!(subscription, Subscription::Stream(_))
+                && state.semantics.stores_stream_positions();
+            let plan = Plan {
+                subscription: subscription.clone(),
+                is_allowed: egress.may_subscribe(namespace, subscription),
+                program: has_reader.then_some(active.program),
+            };
+            found.insert(address, plan);
         }
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::system::ShardAssignment;
+
+    use super::*;
+
+    #[test]
+    fn a_stream_is_read_by_a_leader_with_few_replicas() {
+        let group = |replicas: [u64; 3]| ShardAssignment {
+            incarnation: transport::Incarnation(1),
+            recovered_from: None,
+            replicas: replicas.map(NodeId).into(),
+            preferred_leader: NodeId(replicas[0]),
+            created: true,
+            step: None,
+            reason: None,
+            placement: None,
+        };
+        let groups = [(0, [1, 2, 3]), (2, [2, 3, 4]), (4, [5, 2, 3])];
+        let state = SystemState {
+            shard_count: 6,
+            groups: groups
+                .map(|(first, nodes)| (ShardId(first), group(nodes)))
+                .into(),
+            ..SystemState::default()
+        };
+        let readers = [1, 3, 5].map(|home| reader_shard(&state, ShardId(home)).0);
+        assert_eq!(readers, [0, 4, 4]);
+    }
 }

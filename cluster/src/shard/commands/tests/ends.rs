@@ -155,8 +155,11 @@ fn a_full_mailbox_makes_dead_letters() {
     bench.one(Command::Configure(Box::new(limits)));
     bench.send("Counter/a", &[Do::Delay(1000, vec![])]);
     for _ in 0..4 {
-        bench.send("Counter/a", &[Do::Add(1)]);
+        let send = Do::Send("Counter".into(), Some("a".into()), vec![Do::Add(1)]);
+        bench.send("Counter/b", &[send]);
     }
+    let from_client = bench.send("Counter/a", &[Do::Add(1)]);
+    assert_eq!(rejection(from_client).code, codes::BUSY);
     assert_eq!(bench.dead(), [codes::MAILBOX_FULL, codes::MAILBOX_FULL]);
     bench.advance(1000);
     assert_eq!(bench.count("Counter/a"), 2);

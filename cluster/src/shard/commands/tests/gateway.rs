@@ -1,5 +1,7 @@
 //! Tests of gateway messages: deduplication, idempotency keys and rejections.
 
+mod streams;
+
 use super::*;
 use crate::codes;
 use crate::limits::ShardLimits;

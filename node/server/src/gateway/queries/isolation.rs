@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cluster::outcome::Rejection;
 use cluster::query::{self, Backlog, Usage, UsageCursor};
 use cluster::record::{GateRecord, QuotaRecord};
 use serde::{Deserialize, Serialize};
@@ -42,4 +43,20 @@ pub struct Gates(pub Namespace);
 
 query!(Gates -> Vec<(Address, GateRecord)>, tags(200, 200), |this, _, reader| {
     query::gates(reader, &this.0)
+});
+
+/// Queries whether an instance has too many unprocessed messages for a client to add one. Requires semantics version 8.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct MailboxBusy(pub Address);
+
+query!(MailboxBusy -> Option<Rejection>, tags(270, 270), |this, _, reader| {
+    query::mailbox_busy(reader, &this.0)
+});
+
+/// Queries whether a shard remembers a request to this address with this idempotency key. Requires semantics version 8.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HasReceipt(pub Address, pub String);
+
+query!(HasReceipt -> bool, tags(271, 271), |this, gateway, reader| {
+    query::has_receipt(reader, &this.0, &this.1, gateway.now_ms())
 });

@@ -59,7 +59,7 @@ use super::queries::migration_preview::PreviewPage;
 use super::queries::select::{Select, Selected};
 use super::reply_status::{Expectation, ReplyStatus, reply_status};
 use callers::OldCallers;
-pub use isolation::{Backlogs, Gates, QuotaUsage, StoredBytes};
+pub use isolation::{Backlogs, Gates, HasReceipt, MailboxBusy, QuotaUsage, StoredBytes};
 pub use listing::{
     BacklogOf, CountLetters, Find, FindWaiting, ListRow, ListRows, Minutes, OpenRequests, Problems,
     RequestCounts, WaitingRows,

@@ -1,6 +1,6 @@
 //! The spans of a write request: one for the runtime's trace, and one for the program's.
 
-use cluster::command::Command;
+use cluster::command::{Command, StreamMessage};
 use transport::{Address, Attribute, HopKind, Span, SpanSink, Stamp};
 
 use crate::gateway::{Delivery, GatewayError, unix_nanos};
@@ -55,6 +55,23 @@ impl<'a> RequestSpan<'a> {
             start_unix_nanos: unix_nanos(),
             error: None,
         })
+    }
+
+    /// Records the span of a message that the gateway has read from a stream, and that a shard has now accepted.
+    pub(super) fn record_accepted(
+        sink: &'a OtlpSink,
+        message: &'a StreamMessage,
+        caller: Option<[u8; 8]>,
+    ) {
+        drop(RequestSpan {
+            sink,
+            action: "send",
+            to: &message.to,
+            stamp: message.stamp.clone(),
+            caller,
+            start_unix_nanos: message.stamp.time.millis().saturating_mul(1_000_000),
+            error: None,
+        });
     }
 
     pub(super) fn end(mut self, error: Option<&GatewayError>) {

@@ -1,4 +1,4 @@
-//! A minimal JetStream API client for durable push consumers.
+//! A minimal JetStream API client for durable consumers.
 //!
 //! Errors distinguish a missing stream or consumer from other failures. See "JetStream wire API" on docs.nats.io
 //! (`$JS.API.CONSUMER.…`, `$JS.API.STREAM.INFO`).
@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::record::StreamMark;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use transport::{BusError, Headers, Subject};
+use transport::{Address, BusError, Headers, Subject};
 
-use super::super::feed::IN_FLIGHT;
-use crate::gateway::Gateway;
+use crate::gateway::{Gateway, GatewayError};
 
 /// How long JetStream waits for an acknowledgement before redelivering. Longer than the gateway tries to commit.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(30);
@@ -29,6 +29,18 @@ pub(super) enum StreamError {
     Refused(String),
 }
 
+impl StreamError {
+    pub(super) fn refused(reason: impl std::fmt::Display) -> StreamError {
+        StreamError::Refused(reason.to_string())
+    }
+}
+
+impl From<GatewayError> for StreamError {
+    fn from(error: GatewayError) -> StreamError {
+        StreamError::refused(error)
+    }
+}
+
 /// A handle to a consumer, which may not exist yet.
 pub(super) struct Consumer<'d> {
     pub(super) gateway: &'d Gateway,
@@ -40,7 +52,12 @@ pub(super) struct Consumer<'d> {
 pub(super) struct ConsumerInfo {
     /// The creation time, which distinguishes consumers with the same name.
     pub(super) created: String,
-    ack_floor: AckFloor,
+    ack_floor: Sequences,
+    #[serde(default)]
+    delivered: Sequences,
+    /// Whether a node subscribes to the deliveries of a push consumer.
+    #[serde(default)]
+    pub(super) push_bound: bool,
     /// The number of delivered but unacknowledged messages.
     #[serde(default)]
     pub(super) num_ack_pending: u64,
@@ -54,8 +71,8 @@ struct ConsumerConfig {
     opt_start_seq: u64,
 }
 
-#[derive(Debug, Deserialize)]
-struct AckFloor {
+#[derive(Debug, Default, Deserialize)]
+struct Sequences {
     stream_seq: u64,
 }
 
@@ -66,37 +83,80 @@ impl ConsumerInfo {
         let skipped = self.config.opt_start_seq.saturating_sub(1);
         self.ack_floor.stream_seq.max(skipped)
     }
+
+    /// Returns the sequence number up to which all messages have been delivered at least once.
+    pub(super) fn delivered_through(&self) -> u64 {
+        self.delivered.stream_seq.max(self.acked_through())
+    }
 }
 
-impl Consumer<'_> {
+impl<'d> Consumer<'d> {
+    /// Returns a worker's consumer, whose name is unique to the cluster, namespace and worker.
+    pub(super) fn pulling(gateway: &'d Gateway, name: &Address, stream: &'d str) -> Consumer<'d> {
+        let subject = gateway.groups().subjects().stream(name);
+        Consumer {
+            gateway,
+            stream,
+            name: format!("{subject}.pull").replace('.', "+"),
+        }
+    }
+
     /// Fetches the consumer's status.
     pub(super) async fn info(&self) -> Result<ConsumerInfo, StreamError> {
         self.call("INFO", None).await
     }
 
-    /// Creates the consumer, delivering to `subject` from sequence number `first`.
+    /// Creates the consumer, with further settings in `config`. It starts after the sequence number `through`.
     pub(super) async fn create(
         &self,
-        subject: &Subject,
-        first: u64,
+        stream: &StreamInfo,
+        mut config: Value,
+        through: u64,
     ) -> Result<ConsumerInfo, StreamError> {
-        let mut config = json!({
-            "durable_name": self.name,
-            "deliver_subject": subject.as_str(),
-            "deliver_group": self.name,
-            "deliver_policy": "all",
-            "ack_policy": "explicit",
-            "ack_wait": ACKNOWLEDGE_WITHIN.as_nanos() as u64,
-            "max_ack_pending": IN_FLIGHT,
-            "max_deliver": -1,
-            "replay_policy": "instant",
-        });
-        if first > 1 {
+        config["durable_name"] = json!(self.name);
+        config["deliver_policy"] = json!("all");
+        config["ack_policy"] = json!("explicit");
+        config["ack_wait"] = json!(ACKNOWLEDGE_WITHIN.as_nanos() as u64);
+        config["max_deliver"] = json!(-1);
+        config["replay_policy"] = json!("instant");
+        if through > 0 && !stream.is_work_queue() {
             config["deliver_policy"] = json!("by_start_sequence");
-            config["opt_start_seq"] = json!(first);
+            config["opt_start_seq"] = json!(through + 1);
         }
         let settings = json!({ "stream_name": self.stream, "config": config });
-        self.call("DURABLE.CREATE", Some(&settings)).await
+        let created = self.call("DURABLE.CREATE", Some(&settings)).await?;
+        if stream_info(self.gateway, self.stream).await?.created != stream.created {
+            // The position does not apply to the new stream.
+            self.remove().await?;
+            return Err(StreamError::Gone("the stream was recreated".to_owned()));
+        }
+        Ok(created)
+    }
+
+    /// Like [`Consumer::info`], but returns `None` if the consumer does not exist.
+    pub(super) async fn find(&self) -> Result<Option<ConsumerInfo>, StreamError> {
+        match self.info().await {
+            Err(StreamError::Gone(_)) => Ok(None),
+            known => known.map(Some),
+        }
+    }
+
+    /// Asks for messages, which arrive at `inbox`.
+    pub(super) async fn pull(&self, inbox: Subject, request: &Value) -> Result<(), StreamError> {
+        let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{}.{}", self.stream, self.name);
+        let subject = Subject::new(&subject).map_err(StreamError::refused)?;
+        let (bus, payload) = (self.gateway.bus(), Bytes::from(request.to_string()));
+        let sent = bus.publish_with_reply(subject, inbox, Headers::new(), payload);
+        sent.await.map_err(StreamError::refused)
+    }
+
+    /// Returns a subject on which a message can be acknowledged without its delivery.
+    pub(super) fn reply_subject(&self, mark: StreamMark) -> Subject {
+        let (stream, name) = (self.stream, &self.name);
+        let StreamMark { sequence, time_ns } = mark;
+        Subject::received(&format!(
+            "$JS.ACK.{stream}.{name}.1.{sequence}.0.{time_ns}.0"
+        ))
     }
 
     /// Deletes the consumer if it exists.
@@ -122,6 +182,13 @@ pub(super) struct StreamInfo {
     /// The creation time, which distinguishes streams with the same name.
     pub(super) created: String,
     config: StreamConfig,
+    state: StreamState,
+}
+
+#[derive(Debug, Deserialize)]
+struct StreamState {
+    last_seq: u64,
+    last_ts: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -134,6 +201,20 @@ impl StreamInfo {
     pub(super) fn is_work_queue(&self) -> bool {
         self.config.retention == "workqueue"
     }
+
+    /// Returns the mark of the last message that the stream has stored, even if that is deleted.
+    pub(super) fn last(&self) -> StreamMark {
+        StreamMark {
+            sequence: self.state.last_seq,
+            time_ns: nanos_of(&self.state.last_ts).unwrap_or(0),
+        }
+    }
+}
+
+/// Converts a time in RFC 3339 format to Unix nanoseconds.
+pub(super) fn nanos_of(time: &str) -> Option<u64> {
+    let time = chrono::DateTime::parse_from_rfc3339(time).ok()?;
+    time.timestamp_nanos_opt()?.try_into().ok()
 }
 
 /// Fetches the status of a stream.
@@ -154,17 +235,16 @@ pub(super) async fn call_api<T: DeserializeOwned>(
     call: &str,
     body: Option<&Value>,
 ) -> Result<T, StreamError> {
-    let refused = |error: &dyn std::fmt::Display| StreamError::Refused(error.to_string());
-    let subject = Subject::new(&format!("$JS.API.{call}")).map_err(|error| refused(&error))?;
+    let subject = Subject::new(&format!("$JS.API.{call}")).map_err(StreamError::refused)?;
     let payload = body.map_or(Bytes::new(), |body| Bytes::from(body.to_string()));
     let request = gateway
         .bus()
         .request(subject, Headers::new(), payload, CALL_DEADLINE);
     let response = request.await.map_err(|error| match error {
-        BusError::NoResponders { .. } => {
-            refused(&"JetStream is not enabled; start the NATS server with `--jetstream`")
-        }
-        error => refused(&error),
+        BusError::NoResponders { .. } => StreamError::refused(
+            "JetStream is not enabled; start the NATS server with `--jetstream`",
+        ),
+        error => StreamError::refused(error),
     })?;
     read(&response.payload)
 }

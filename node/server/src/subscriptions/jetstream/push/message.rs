@@ -5,10 +5,12 @@
 
 use bytes::Bytes;
 use cluster::codes;
-use transport::{Address, BusMessage, Headers, Subject};
+use cluster::record::StreamMark;
+use transport::{Address, BusMessage, Headers};
 
-use super::super::feed::{RETRY_DELAY, deliver};
 use crate::gateway::{Gateway, GatewayError};
+use crate::subscriptions::feed::{RETRY_DELAY, deliver};
+use crate::subscriptions::jetstream::stored_message::StoredMessage;
 use crate::subscriptions::status::SubscriptionStatus;
 
 /// The fields of a stream message that form its idempotency key, by which redeliveries are recognised.
@@ -21,19 +23,12 @@ pub(super) enum DedupKey {
     Time,
 }
 
-#[derive(Debug, PartialEq, Eq)]
-struct StreamPosition<'s> {
-    sequence: u64,
-    /// The timestamp in Unix nanoseconds.
-    time: &'s str,
-}
-
-impl StreamPosition<'_> {
-    fn key(&self, stream: &str, dedup_key: DedupKey) -> String {
-        let StreamPosition { sequence, time } = self;
-        match dedup_key {
+impl DedupKey {
+    fn of(self, stream: &str, mark: StreamMark) -> String {
+        let StreamMark { sequence, time_ns } = mark;
+        match self {
             DedupKey::Number => format!("jetstream:{stream}:{sequence}"),
-            DedupKey::Time => format!("jetstream:{stream}:{sequence}:{time}"),
+            DedupKey::Time => format!("jetstream:{stream}:{sequence}:{time_ns}"),
         }
     }
 }
@@ -47,18 +42,18 @@ pub(super) async fn process(
     status: &SubscriptionStatus,
     name: &Address,
     (stream, dedup_key): (&str, DedupKey),
-    message: &BusMessage,
+    message: BusMessage,
 ) -> Result<(), GatewayError> {
-    let Some(origin) = message.reply.as_ref().and_then(position) else {
+    let Some(StoredMessage { mark, message }) = &StoredMessage::delivered(message) else {
         tracing::warn!(worker = %name, stream, "ignoring a message that did not come from the stream");
         return Ok(());
     };
-    let send = |dedup_key| deliver(gateway, name, message, Some(origin.key(stream, dedup_key)));
+    let send = |key: DedupKey| deliver(gateway, name, message, Some(key.of(stream, *mark)));
     let mut sent = send(dedup_key).await;
     if dedup_key == DedupKey::Number && sent.as_ref().is_err_and(is_key_reused) {
         sent = send(DedupKey::Time).await;
     }
-    let sequence = origin.sequence;
+    let sequence = mark.sequence;
     let (ack, outcome) = match sent {
         Ok(()) => ("+ACK".to_owned(), Ok(())),
         Err(error) => {
@@ -101,20 +96,6 @@ fn is_final(error: &GatewayError) -> bool {
     }
 }
 
-/// Parses a message's position from its reply subject,
-/// `$JS.ACK.STREAM.CONSUMER.DELIVERED.SEQUENCE.CONSUMER_SEQUENCE.TIME.PENDING`. Some clusters insert a domain and an
-/// account before the stream.
-fn position(reply: &Subject) -> Option<StreamPosition<'_>> {
-    let tokens: Vec<&str> = reply.as_str().split('.').collect();
-    let (sequence, time) = match tokens.as_slice() {
-        ["$JS", "ACK", _, _, _, sequence, _, time, _] => (sequence, time),
-        ["$JS", "ACK", _, _, _, _, _, sequence, _, time, _, ..] => (sequence, time),
-        _ => return None,
-    };
-    let sequence = sequence.parse().ok()?;
-    Some(StreamPosition { sequence, time })
-}
-
 #[cfg(test)]
 mod tests {
     use cluster::outcome::Rejection;
@@ -132,21 +113,15 @@ mod tests {
     }
 
     #[test]
-    fn the_position_is_parsed_from_the_reply_subject() {
-        let key = |text: &str, dedup_key| {
-            let reply = Subject::new(text).unwrap();
-            position(&reply).map(|origin| origin.key("ORDERS", dedup_key))
+    fn the_keys_are_those_of_the_last_release() {
+        let mark = StreamMark {
+            sequence: 42,
+            time_ns: 1_700_000_000,
         };
-        for text in [
-            "$JS.ACK.ORDERS.c.1.42.7.1700000000.0",
-            "$JS.ACK.hub.ACCOUNT.ORDERS.c.1.42.7.1700000000.0.x",
-        ] {
-            let by_time = key(text, DedupKey::Time);
-            assert_eq!(by_time.as_deref(), Some("jetstream:ORDERS:42:1700000000"));
-            let by_number = key(text, DedupKey::Number);
-            assert_eq!(by_number.as_deref(), Some("jetstream:ORDERS:42"));
-        }
-        assert_eq!(key("$JS.ACK.ORDERS.c.1", DedupKey::Time), None);
-        assert_eq!(key("orders.new", DedupKey::Time), None);
+        assert_eq!(
+            DedupKey::Time.of("ORDERS", mark),
+            "jetstream:ORDERS:42:1700000000"
+        );
+        assert_eq!(DedupKey::Number.of("ORDERS", mark), "jetstream:ORDERS:42");
     }
 }

@@ -1,0 +1,38 @@
+//! Stamps and traces the messages of a stream, which reach their shards in batches instead of as requests.
+
+use cluster::command::StreamMessage;
+use cluster::record::StreamMark;
+use transport::TraceContext;
+
+use super::InstanceSelector;
+use super::span::RequestSpan;
+use crate::gateway::{Gateway, GatewayError};
+
+impl Gateway {
+    /// Gives a message its id and its instance.
+    pub(crate) fn stream_message(
+        &self,
+        selector: &InstanceSelector,
+        mark: StreamMark,
+        body: cluster::Body,
+        trace: Option<&TraceContext>,
+    ) -> Result<StreamMessage, GatewayError> {
+        let stamp = self.header(trace, None)?.stamp;
+        let instance = selector.select(stamp.id, &body);
+        Ok(StreamMessage {
+            mark,
+            to: instance.unwrap_or_else(|| selector.name().clone()),
+            stamp,
+            body,
+        })
+    }
+
+    /// Records the span of an accepted message, below the span of its publisher.
+    pub(crate) fn trace_accepted(&self, message: &StreamMessage, publisher: Option<[u8; 8]>) {
+        if let Some(sink) = &self.spans
+            && message.stamp.trace.is_sampled()
+        {
+            RequestSpan::record_accepted(sink, message, publisher);
+        }
+    }
+}
