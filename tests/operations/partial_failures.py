@@ -292,7 +292,7 @@ def run_drill(testbed: Testbed, troupe: Path, only: list[str] | None) -> None:
         "collector": drill.interrupt_collector,
     }
     pairs = {"+".join(pair): partial(drill.combine, pair) for pair in itertools.combinations(faults, 2)}
-    scenarios = {**faults, **pairs}
+    scenarios: dict[str, Callable[[], None]] = {**faults, **pairs}
     late = []
     with contextlib.closing(drill.clients):
         for name in only or scenarios:

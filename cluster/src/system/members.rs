@@ -207,7 +207,7 @@ pub(super) fn record_start(
         Some(last) => {
             start.incarnation = start
                 .incarnation
-                .max(Incarnation(last.incarnation.0.saturating_add(1)))
+                .max(Incarnation(last.incarnation.0.saturating_add(1)));
         }
         None => {}
     }
