@@ -39,6 +39,7 @@ use crate::replication::commit_notices::Awaited;
 use crate::replication::lease_guard::LeaseGuard;
 use crate::replication::leases::Lease;
 use crate::replication::messages::ReplicaAddress;
+use crate::replication::release::step_down;
 use crate::replication::{Member, Network};
 use crate::state_machine::host::{Host, Raft, StateMachine};
 use crate::types::{Config, EntryData, NodeId, ReplicaId, units};
@@ -97,6 +98,23 @@ impl Drop for Inner {
     }
 }
 
+/// Returns the guard for the read leases that this replica may have granted before it stopped.
+async fn read_lease_guard(
+    log: &mut impl RaftLogStorage<Config>,
+    group: GroupId,
+    own: ReplicaId,
+    timing: &Timing,
+) -> Result<LeaseGuard, GroupError> {
+    let unreadable = |error: std::io::Error| GroupError::Stopped {
+        group,
+        reason: error.to_string(),
+    };
+    let vote = log.get_log_reader().await.read_vote().await;
+    let vote = vote.map_err(unreadable)?;
+    let last = log.get_log_state().await.map_err(unreadable)?.last_log_id;
+    Ok(LeaseGuard::of(vote, last, own, timing.lease_guard))
+}
+
 impl Group {
     /// Starts a replica from its log and store. It participates immediately, so the caller must ensure that this node
     /// may vote with this log.
@@ -116,13 +134,7 @@ impl Group {
     {
         let id = address.group();
         let own = ReplicaId::new(network.endpoint.local, address.number());
-        let vote = log.get_log_reader().await.read_vote().await;
-        let unreadable = |error: std::io::Error| GroupError::Stopped {
-            group: id,
-            reason: error.to_string(),
-        };
-        let last = log.get_log_state().await.map_err(unreadable)?.last_log_id;
-        let lease_guard = LeaseGuard::of(vote.map_err(unreadable)?, last, own, timing.lease_guard);
+        let lease_guard = read_lease_guard(&mut log, id, own, timing).await?;
         let config = timing.raft_config(id);
         let awaited = Awaited::default();
         let clients = Clients::new(Arc::clone(network), address, awaited.clone());
@@ -424,7 +436,15 @@ impl Group {
                 "transfer leadership",
             )
             .await;
-        moved.map(drop).map_err(|_| GroupError::Deadline {
+        if moved.is_ok() {
+            return Ok(());
+        }
+        // Only a new term ends a transfer. If the target was removed meanwhile, no other voter may be left to begin one.
+        let vote = self.inner.raft.server_metrics().borrow_watched().vote;
+        if self.members().0.len() == 1 && step_down(&self.inner.raft, vote, replica).await {
+            self.elect().await?;
+        }
+        Err(GroupError::Deadline {
             group: self.inner.id,
             after: deadline,
         })

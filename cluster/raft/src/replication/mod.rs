@@ -15,7 +15,7 @@ pub mod leases;
 pub mod messages;
 mod quorum;
 mod record_files;
-mod release;
+pub(crate) mod release;
 pub mod repairs;
 mod resumption;
 pub mod server;

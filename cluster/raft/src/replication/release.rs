@@ -76,7 +76,7 @@ impl Network {
 
 /// Makes this leader step down by handing its own raft a vote request from `successor` for the next term. Returns
 /// whether the vote was granted.
-async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
+pub(crate) async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
     if !raft.is_leader() || raft.server_metrics().borrow_watched().vote != vote {
         return false;
     }
