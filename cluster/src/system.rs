@@ -38,6 +38,8 @@ pub use state::{
 };
 pub use webhooks::ProjectWebhooks;
 
+use transport::MessageId;
+
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::message::ProgramId;
 use crate::store::StateStore;
@@ -116,10 +118,7 @@ impl System {
             Command::RecordStart { node, start } => {
                 members::record_start(current, store, *node, *start)
             }
-            Command::ConfirmClocks { after } => {
-                members::confirm_clocks(current, store, *after);
-                Ok(())
-            }
+            Command::ConfirmClocks { after } => self.confirm_clocks(*after),
             Command::Remove { node } => members::remove(current, store, *node),
             Command::Configure(settings) => members::configure(current, settings),
             Command::Assign { shard, replicas } => shards::assign(current, store, *shard, replicas),
@@ -165,11 +164,18 @@ impl System {
             Command::StartJob(job) => jobs::start(current, store, job),
             Command::UpdateJob(update) => jobs::update(current, store, update),
             Command::RedactJob(job) => jobs::redact(current, store, job),
-            Command::CancelJob(id) => {
-                jobs::cancel(current, store, *id);
-                Ok(())
-            }
+            Command::CancelJob(id) => self.cancel_job(*id),
         }
+    }
+
+    fn confirm_clocks(&mut self, after: u64) -> Result<(), Rejection> {
+        members::confirm_clocks(&mut self.state, &mut *self.store, after);
+        Ok(())
+    }
+
+    fn cancel_job(&mut self, id: MessageId) -> Result<(), Rejection> {
+        jobs::cancel(&mut self.state, &mut *self.store, id);
+        Ok(())
     }
 
     fn end_pause(&mut self, grace_ms: u64) -> Result<(), Rejection> {

@@ -95,7 +95,6 @@ fn a_retry_stops_at_a_second_change_and_can_undo_it() {
         ("inModule", "data of a module by 1", "0//0/new/1//1"),
         ("between", "`total` by 20", "30//0/new/1//0"),
         ("afterRefusal", "`total` by 5", "5//0/new/1//0"),
-        ("beside", "`total` by 5", "5//0/new/1//0"),
         ("hidden", "`#secret` by 5", "5//0/new/1//0"),
         ("helping", "`note`", "0//0/new/1/1a1a/0"),
         ("overwriting", "`order`", "0//0/paid/1//0"),
@@ -158,10 +157,17 @@ fn a_method_that_throws_without_a_step_changes_its_fields_once() {
 #[test]
 fn a_retry_finds_the_second_changes_after_its_new_work() {
     let mut shop = Shop::new(Rules::Current, SCRIPT);
-    shop.fail("collecting");
-    assert_eq!(shop.fix_and_retry(), "last");
-    shop.resume("Till/collecting", undo());
-    assert_eq!(show(&mut shop, "Till/collecting"), "10//0/new/1//0");
+    for (method, fields) in [
+        ("collecting", "10//0/new/1//0"),
+        ("beside", "5//0/new/1//0"),
+    ] {
+        let instance = format!("Till/{method}");
+        shop.fail(method);
+        assert_eq!(shop.fix_and_retry(), "last", "{method}");
+        assert_eq!(shop.status(&instance), "suspended E0364", "{method}");
+        shop.resume(&instance, undo());
+        assert_eq!(show(&mut shop, &instance), fields, "{method}");
+    }
 }
 
 #[test]
