@@ -90,6 +90,7 @@ def recovery(page: Page) -> None:
     nodes = Nodes(page, ["node-1", "node-2", "node-3"], shards=8, groups=2)
     deploy(page, COUNTER)
     page.run("troupe call Counter/apples add 3")
+    page.run_block("confirm-clocks --yes")
 
     lost_id = node_ids(page)["node-3"]
     nodes.servers.pop().kill()
