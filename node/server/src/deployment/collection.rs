@@ -36,11 +36,14 @@ pub fn collect_programs(deployment: &Arc<Deployment>) -> JoinHandle<()> {
     tokio::spawn(async move {
         let gateway = &deployment.gateway;
         let mut done = None;
+        let mut seen = None;
         let mut shared = BTreeSet::new();
         loop {
             sleep(POLL_EVERY).await;
             let system = gateway.system();
             let deploy = system.names.values().map(|name| name.version).max();
+            // A deploy reaches the shards after the system group, so a pass that follows it at once may miss it.
+            let is_settled = std::mem::replace(&mut seen, deploy) == deploy;
             let is_done = done.is_some_and(|(last, at): (_, Instant)| {
                 last == deploy && at.elapsed() < REPEAT_AFTER
             });
@@ -53,7 +56,7 @@ pub fn collect_programs(deployment: &Arc<Deployment>) -> JoinHandle<()> {
                 deployment.share_copies(&mut shared).await
             };
             match pass.await {
-                Ok(()) => done = Some((deploy, started)),
+                Ok(()) => done = is_settled.then_some((deploy, started)),
                 Err(error) => tracing::debug!(%error, "cannot collect programs; retrying"),
             }
             sleep(started.elapsed().saturating_sub(SHORT_PASS) * PAUSE_FACTOR).await;
