@@ -160,7 +160,7 @@ pub enum Command {
     Watch(ReadRequest),
     /// End the [`Command::Watch`] of the same node. Requires semantics version 7.
     Unwatch(ReadRequest),
-    /// Make this the only reader of a stream, and return what earlier ones have delivered. Requires semantics version 8.
+    /// Make this the only reader of a stream, and return the position of earlier readers. Requires semantics version 8.
     OpenStream(StreamReader),
     /// Deliver messages of a stream, as far as their instances can take them. Requires semantics version 8.
     StreamBatch(Box<StreamBatch>),

@@ -74,7 +74,7 @@ pub fn story(
     Ok(records)
 }
 
-/// A method that throws keeps its changes, so its turn is taken although its message has failed.
+/// A method that throws keeps its changes, so its turn commits although its message has failed.
 fn outcome_for_message(turn: &HistoryRecord) -> TurnOutcome {
     let failure = turn
         .details

@@ -1,6 +1,6 @@
-//! What a shard knows about the position of a worker in a JetStream stream.
+//! A shard's record of a worker's position in a JetStream stream.
 //!
-//! No shard has the whole position. It is the latest floor of any shard, and the messages above it that each has accepted.
+//! No shard has the whole position. It consists of the latest floor of any shard, and the messages above it that each has accepted.
 
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
@@ -31,12 +31,12 @@ impl StreamMark {
     }
 }
 
-/// Orders the readers of a stream. The default is before every reader.
+/// Orders the readers of a stream. The default precedes every reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReaderEpoch {
     /// Higher than any number that the reader has found in a shard.
     pub number: u64,
-    /// Separates two nodes that have chosen the same number.
+    /// Breaks the tie between two nodes that have chosen the same number.
     pub node: Option<NodeId>,
 }
 
@@ -52,7 +52,7 @@ pub struct StreamRecord {
 }
 
 impl StreamRecord {
-    /// Adopts a floor unless a later one is known, and forgets the messages that it covers.
+    /// Adopts a floor unless a later one is known, and removes the messages that it covers.
     pub(crate) fn raise_floor(&mut self, epoch: ReaderEpoch, floor: StreamMark) {
         if self.floor < Some((epoch, floor)) {
             self.floor = Some((epoch, floor));

@@ -52,7 +52,7 @@ pub(crate) struct Mixture {
     random: Random,
     kinds: Kinds,
     restore: Option<Restore>,
-    /// The machine that keeps a wrong clock through a restart. If most did, no node could tell that from a long stop.
+    /// The machine that keeps a wrong clock through a restart. If most did, no node could distinguish that from a long downtime.
     wrong_at_boot: usize,
 }
 

@@ -1,7 +1,7 @@
 // Stops a run at the request whose answer a step's function could not use.
 //
 // The turn of that answer is discarded, as for a bug, so the function is waiting again. The shard holds the answer, and a resume
-// tells `retries/resends.ts` whether to deliver it once more.
+// determines whether `retries/resends.ts` delivers it again.
 
 import { FinalError, adviceOf, coded, isBug, isCausedBy, messageOf, suspendTurn } from "./errors.ts";
 import { labelOf } from "./operator.ts";
@@ -16,7 +16,7 @@ const REFUSALS_MAX = 8;
 /** How an error has left a step's function. It names the request, because a script may keep the error for long. */
 export interface Escape {
   key: string;
-  /** Whether it counts as a failure, although neither the script nor the receiver has said that it is final. */
+  /** Whether it counts as a failure, although neither the script nor the receiver has marked it as final. */
   isGuess: boolean;
 }
 

@@ -47,7 +47,7 @@ interface Scheduler {
   (operation: "repeatStep", retry: object | undefined): void;
   (operation: "revertFields"): void;
   (operation: "isConcurrent", method: string): boolean;
-  /** Says that a method has thrown. It keeps its changes, unless the engine has thrown the error in the method's first turn. */
+  /** Reports that a method has thrown. It keeps its changes, unless the engine has thrown the error in the method's first turn. */
   (operation: "failMethod", error: unknown, isBug: boolean): void;
   /** Returns whether the script's own code has made an error. */
   (operation: "isOwnError", error: Error): boolean;
@@ -85,7 +85,7 @@ interface Scheduler {
   (operation: "nextPackageTimer", end: number): number | undefined;
   /** Tells whether the result of a promise reaches `root`, or the run if there is none, or has lost a race against a timer. */
   (operation: "fateOf", promise: Promise<unknown>, root: unknown): "awaited" | "timed out" | "unknown";
-  /** Also tells whether it has lost any other race. */
+  /** Also reports whether it has lost any other race. */
   (operation: "fateOf", promise: Promise<unknown>, root: unknown, anyRace: true): "awaited" | "timed out" | "lost" | "unknown";
   /** Returns whether a timer has caused this turn. */
   (operation: "isTimerTurn"): boolean;

@@ -22,7 +22,7 @@ export interface Frame {
   thrown?: [value: unknown, kind: ErrorKind][];
 }
 
-/** A place in which the uses of each step name are counted: a frame, a try of a step, or an item of `forEach`. */
+/** A context in which the uses of each step name are counted: a frame, a try of a step, or an item of `forEach`. */
 export interface Names {
   /** The prefix of the ids of its steps. */
   id: string;
@@ -98,7 +98,7 @@ export interface StepOptions {
 export interface Step {
   /** Empty for a request outside steps. */
   name: string;
-  /** The label of a method, if this only stands for that in a question to an operator. */
+  /** The label of a method, if this record only represents that method in a request for an operator's decision. */
   method?: string;
   id: string;
   /** The number of times that its keys were renewed. */

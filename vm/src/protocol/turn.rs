@@ -370,7 +370,7 @@ pub enum Note {
     Retrying(Vec<ScriptError>),
     /// No wait of the tree accepts the message, so the host must make it a dead letter.
     Unaccepted,
-    /// A write has succeeded at this host, about which the manifest says nothing.
+    /// A write has succeeded at this host, which the manifest does not declare.
     UndeclaredHost(String),
 }
 

@@ -131,7 +131,7 @@ impl NodeTime {
         self.steady.lock().standing(machine)
     }
 
-    /// Records the standing in a member's report, whose clock is `wall`.
+    /// Records the clock status from a member's report. `wall` is that member's wall clock.
     pub(crate) fn record_standing(&self, node: NodeId, wall: Nanos, standing: ClockStanding) {
         let peer = offset(wall, self.clock.monotonic_nanos());
         self.steady.lock().observe_peer(peer, standing);
@@ -165,7 +165,7 @@ impl NodeTime {
         })
     }
 
-    /// Returns how far a timestamp is ahead of the median clock, if that is far.
+    /// Returns how far a timestamp is ahead of the median clock, if the difference is large.
     fn lead(&self, monotonic: Nanos) -> Offset {
         let latest = offset(
             self.latest_ms

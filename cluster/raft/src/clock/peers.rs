@@ -68,7 +68,7 @@ impl PeerClocks {
         self.samples.keys().copied()
     }
 
-    /// Removes the samples of a node whose clock has begun again.
+    /// Removes the samples of a node whose clock has been reset.
     pub fn forget(&mut self, node: NodeId) {
         self.samples.remove(&node);
     }

@@ -1,6 +1,6 @@
 //! A wall clock that ignores large steps, which it measures against the elapsed time.
 //!
-//! A node that has just started cannot tell a wrong clock from a long stop. It takes the time of the nodes that are already
+//! A newly started node cannot distinguish a wrong clock from a long downtime. It adopts the time of the nodes that are already
 //! settled, and otherwise settles with a majority whose clocks agree with its own.
 
 use serde::{Deserialize, Serialize};
@@ -10,19 +10,19 @@ use super::peers::{Offset, median};
 /// The largest step that is followed. Time synchronization and short pauses of a virtual machine stay below it.
 pub(super) const STEP_MAX: Offset = 60_000_000_000;
 
-/// What a node reports about its clock.
+/// The clock status that a node reports.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockStanding {
-    /// The number of confirmations by an operator that the node has seen.
+    /// The number of operator confirmations that the node has seen.
     confirmations: u64,
-    /// Whether it has settled since the last one.
+    /// Whether the clock has settled since the last confirmation.
     is_settled: bool,
     /// The ignored step: how far the machine's clock is ahead of the reported one, in milliseconds.
     pub(super) step_ms: i64,
 }
 
 impl ClockStanding {
-    /// Returns whether the clocks that were reported with the two can be compared.
+    /// Returns whether the clock readings reported with `self` and `earlier` are comparable.
     pub(super) fn continues(self, earlier: Self) -> bool {
         (self.confirmations, self.is_settled) == (earlier.confirmations, earlier.is_settled)
     }
@@ -49,7 +49,7 @@ impl SteadyClock {
         }
     }
 
-    /// Takes the offset of the machine's clock, and returns the steady one.
+    /// Returns the steady offset, given the offset of the machine's clock.
     pub(super) fn follow(&mut self, machine: Offset) -> Offset {
         if agree(machine, self.offset) {
             self.offset = machine;
@@ -57,7 +57,7 @@ impl SteadyClock {
         self.offset
     }
 
-    /// Begins again with the machine's clock if an operator has confirmed the clocks.
+    /// Resets to the machine's clock if an operator has confirmed the clocks.
     pub(super) fn observe_confirmations(&mut self, count: u64, machine: Offset) {
         if self.confirmations.is_some_and(|known| known < count) {
             *self = Self::new(machine);
@@ -79,7 +79,7 @@ impl SteadyClock {
         (self.is_settled, self.confirmations) = (true, Some(standing.confirmations));
     }
 
-    /// Returns the median of the clocks that count in a cluster of `members` nodes, or `None` if this node must first hear another.
+    /// Returns the median of the eligible clocks in a cluster of `members` nodes, or `None` if a peer's report is needed first.
     pub(super) fn median(
         &mut self,
         members: usize,
@@ -98,7 +98,7 @@ impl SteadyClock {
         if !self.is_settled && members > 1 && current.is_empty() {
             return None;
         }
-        // A peer that has just started may not have taken over the cluster's time yet.
+        // A peer that has just started may not have adopted the cluster's time yet.
         let counted = current
             .iter()
             .filter(|(time, it)| !self.is_settled || it.is_settled || agree(*time, own));

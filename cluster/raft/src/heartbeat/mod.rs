@@ -119,7 +119,7 @@ fn decode(payload: &[u8]) -> Result<(Heartbeat, Option<Health>), encoding::WireE
     }
 }
 
-/// Decodes what follows a report's health. Earlier releases send less, and nothing while all is well.
+/// Decodes the fields after a report's health. Earlier releases send fewer, and none while they are healthy.
 fn decode_trailer(payload: &[u8]) -> (Vec<QuarantineVote>, Progress, Option<Standing>) {
     if let Ok((_, _, votes, progress, standing)) =
         encoding::decode::<(Heartbeat, Health, _, _, _)>(payload)
@@ -133,7 +133,7 @@ fn decode_trailer(payload: &[u8]) -> (Vec<QuarantineVote>, Progress, Option<Stan
     (votes, progress, None)
 }
 
-/// Sends this node's report and all that belongs to it to all nodes.
+/// Sends this node's report and its accompanying data to all nodes.
 pub(crate) async fn report(
     endpoint: &Endpoint,
     report: Report,

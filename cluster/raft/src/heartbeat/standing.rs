@@ -1,4 +1,4 @@
-//! The wire format in which a node tells what its disk and its clock have been through. Earlier releases ignore it.
+//! The wire format in which a node reports the status of its disk and its clock. Earlier releases ignore it.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,10 +19,10 @@ pub(crate) struct Flushes {
     pub(crate) remembered: Vec<Remembered>,
 }
 
-/// A point in the life of a node's log. It decreases only if the disk returns to an earlier state.
+/// A point in the history of a node's log. It decreases only if the disk is rolled back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct FlushMark {
-    /// How often the node has noticed such a return.
+    /// The number of rollbacks that the node has detected.
     pub(crate) restores: u64,
     /// The number of flushed writes.
     pub(crate) writes: u64,

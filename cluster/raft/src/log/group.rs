@@ -202,7 +202,7 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for GroupLog<R> {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        // Learning that its candidate has won promises nothing new, and openraft would stand still during the flush.
+        // Recording that its candidate has won adds no guarantee, and openraft would block during the flush.
         let known = self.read_vote().await?;
         if vote.committed && known.is_some_and(|it| it.leader_id == vote.leader_id) {
             return Ok(self

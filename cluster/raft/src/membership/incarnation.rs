@@ -1,7 +1,7 @@
 //! Takes this node's incarnation from the system group.
 //!
-//! The node's own counter repeats a number if its disk returns from an earlier copy. Shards would then take its new requests
-//! for outdated ones.
+//! The node's own counter repeats a number if its disk is restored from an earlier copy. Shards would then treat its new requests
+//! as outdated.
 
 use std::sync::Arc;
 use std::time::Duration;

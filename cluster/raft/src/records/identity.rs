@@ -73,7 +73,7 @@ impl Identity {
         }
     }
 
-    /// Stands in for the system group during an upgrade, in case the data directory is restored from an earlier copy.
+    /// Substitutes for the system group during an upgrade, in case the data directory is restored from an earlier copy.
     pub(crate) fn raise_incarnation_to_clock(&mut self, now_ms: u64) {
         let seconds = now_ms.saturating_sub(INCARNATION_EPOCH_MS) / 1000;
         let from_clock = seconds.min(CLOCK_INCARNATION_MAX.into()) as u32;

@@ -1,6 +1,6 @@
 //! Returns the replicas of a restored node to their groups if no leader can confirm them.
 //!
-//! Such a replica may have been part of the only quorum that had an entry. Once every voter has told where its log ends,
+//! Such a replica may have been part of the only quorum that had an entry. Once every voter has reported the end of its log,
 //! the replica votes as if it had the longest log, so that only the most advanced one can lead.
 
 use transport::NodeId;
@@ -27,7 +27,7 @@ pub(super) async fn step(router: &Router, opener: &Opener) {
             repairs.confirm(group.address(), own, confirmation);
         }
     }
-    // An outdated shard map would lack the replicas that this node has got since.
+    // An outdated shard map would lack the replicas assigned to this node since.
     let is_current =
         !system.group.is_being_repaired() && system.group.applied() >= system.group.log_length();
     let state = router.states.borrow().clone();
@@ -52,7 +52,7 @@ fn confirmation(router: &Router, group: &Group, own: Option<LogId>) -> Option<Co
         Some((_, it)) => it.replicas.iter().map(|node| node.0).collect(),
         None => group.members().0,
     };
-    // Nodes that remembered nothing have elected it, so its log has prevailed unchecked.
+    // Nodes with no record of its progress elected it, so its log has prevailed unchecked.
     if group.leads() {
         return Some(Confirmation {
             through: own,

@@ -4,7 +4,7 @@
 //! the real votes while openraft still waits for the pre-votes. That round changes nothing on the candidate, so it can be
 //! repeated until the voters have flushed, and openraft's own request then needs no flush.
 //!
-//! A voter in turn gives its candidate time to flush before it helps another. None of this affects safety, because
+//! A voter in turn gives its candidate time to flush before it supports another. None of this affects safety, because
 //! openraft grants and counts every vote as usual.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ use crate::types::{ReplicaId, Vote};
 /// The longest flush of a voter that makes it expect an equally slow candidate. A longer one was a stall.
 const FLUSH_MAX: Duration = Duration::from_secs(5);
 
-/// The part of one replica in the current election.
+/// One replica's state in the current election.
 pub(crate) struct Campaign {
     /// How long a pre-vote counts, and how long a candidate is backed if flushes take no time.
     timeout: Duration,

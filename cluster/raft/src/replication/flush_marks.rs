@@ -1,6 +1,6 @@
-//! Notices that this node's disk has returned to an earlier state, as after a restore from a snapshot.
+//! Detects that this node's disk has been rolled back, for example by a restore from a snapshot.
 //!
-//! Each node reports how many writes its log has flushed, and the others remember that. If one of them remembers more than
+//! Each node reports how many writes its log has flushed, and its peers store that count. If a peer's count exceeds the one that
 //! the log had when it opened, this node may have lost entries and votes that it had acknowledged. Two nodes therefore take
 //! part in an election together only once they have compared these marks.
 
@@ -21,7 +21,7 @@ use crate::ports::disk::Disk;
 use crate::types::NodeId;
 
 const FILE: &str = "peers";
-/// The interval at which the marks of other nodes are stored. A crash forgets the later ones.
+/// The interval at which the marks of other nodes are stored. A crash loses any newer marks.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The marks of this node and its peers.
@@ -54,7 +54,7 @@ impl FlushMarks {
         process: u64,
     ) -> Self {
         let stored = record_files::read::<Vec<Remembered>>(&*disk, FILE).unwrap_or_else(|error| {
-            // The other nodes remember the same, and their next reports replace it.
+            // The other nodes store the same marks, and their next reports replace the file's content.
             tracing::warn!(%error, "cannot read the progress of the other nodes");
             None
         });
@@ -76,7 +76,7 @@ impl FlushMarks {
         }
     }
 
-    /// Returns what this node reports, leaving out the nodes that `is_forgotten` selects.
+    /// Returns the marks for this node's report, omitting the nodes that `is_forgotten` selects.
     pub(crate) fn report(&self, is_forgotten: impl Fn(NodeId) -> bool) -> Flushes {
         let mut state = self.state.lock();
         state.remembered.retain(|node, _| !is_forgotten(*node));
@@ -89,7 +89,7 @@ impl FlushMarks {
         }
     }
 
-    /// Takes the report of a node. Earlier releases send no marks.
+    /// Processes a node's report. Earlier releases send no marks.
     pub(crate) fn compare(&self, report: &Report, flushes: Option<&Flushes>) {
         if report.node == self.local {
             return;
@@ -124,17 +124,17 @@ impl FlushMarks {
         }
     }
 
-    /// Returns whether this node knows what `node` remembers of it.
+    /// Returns whether this node has compared its log with the mark that `node` stores for it.
     pub(super) fn has_compared(&self, node: NodeId) -> bool {
         self.state.lock().compared.contains(&node)
     }
 
-    /// Sets how long it takes to hear every running node from now on.
+    /// Sets the time, from now, within which a report from every running node is expected.
     pub(crate) fn listen_for(&self, time: Duration) {
         self.listens_until.get_or_init(|| Instant::now() + time);
     }
 
-    /// Waits for that time. A sole voter asks nobody, although its copy may date from before others have joined.
+    /// Waits for that time. A sole voter requests no votes, although its copy may predate the joining of other nodes.
     pub(crate) async fn listened(&self) {
         if let Some(until) = self.listens_until.get().filter(|it| Instant::now() < **it) {
             tokio::time::sleep_until(*until).await;

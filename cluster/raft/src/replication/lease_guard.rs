@@ -18,7 +18,7 @@ impl LeaseGuard {
     /// Creates the guard of replica `own` from its stored vote and the end of its log. It applies only if the vote is for
     /// another replica that may have led.
     ///
-    /// That a candidate has won reaches the disk only with the next flush, and so at the latest with its first entry.
+    /// A candidate's win is persisted only by the next flush, and so at the latest with its first entry.
     pub(crate) fn of(
         vote: Option<Vote>,
         last: Option<LogId>,

@@ -280,7 +280,7 @@ async fn append_entries(
         }
         Response::Appended | Response::AppendedAwaited => {
             let flushed = last.or(previous);
-            // With an entry of this leader, the replica has all that earlier leaders have committed.
+            // With an entry of this leader, the replica has every entry that earlier leaders committed.
             if flushed.is_some_and(|it| it.leader_id == leader) {
                 let confirmation = Confirmation {
                     through: flushed,

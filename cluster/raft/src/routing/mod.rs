@@ -86,7 +86,7 @@ impl Router {
             return false;
         };
         let (voters, _) = system.group.members();
-        // A replica that has lost entries waits for the absent ones, so it cannot stand in for them.
+        // A replica that has lost entries waits for the absent ones, so it cannot substitute for them.
         let is_complete = voters.iter().all(|node| self.is_reachable(*node));
         let is_damaged = |node: NodeId| {
             if node == self.endpoint.local {

@@ -1,4 +1,4 @@
-//! After the retry of a dead letter, the fields are what one execution without the failure would have left.
+//! After the retry of a dead letter, the fields have the same values as after one execution without the failure.
 
 use super::*;
 

@@ -17,7 +17,7 @@ use crate::shard::turns::causes::stream_cause;
 use crate::shard::{Records, Shard, ShardError, Workers};
 use crate::store::StateRead;
 
-/// Shuts out earlier readers, so that the record in the outcome is final for them.
+/// Fences off earlier readers, so that the record in the outcome is final for them.
 pub(crate) fn open(shard: &mut Shard, reader: &StreamReader) -> Result<Outcome, ShardError> {
     let records = &mut shard.workers.routing.records;
     let mut record = load(records, reader)?;

@@ -65,7 +65,7 @@ impl Gateway {
         Ok(sent.is_some_and(|sent| sent > 0))
     }
 
-    /// Waits until `shard` has received all that `home` has sent it so far, and returns how many messages those are. Returns
+    /// Waits until `shard` has received every message that `home` has sent it so far, and returns their number. Returns
     /// `None` on timeout.
     pub(crate) async fn await_channel(
         &self,

@@ -166,7 +166,7 @@ impl Gateway {
         Ok(deployed.is_some_and(|it| is_imported_copy(program, &it, name.name())))
     }
 
-    /// Returns the program that a worker's name stands for now.
+    /// Returns the program to which a worker's name currently resolves.
     pub(crate) async fn deployed_program_of(
         &self,
         worker: &Address,

@@ -67,7 +67,7 @@ impl Gateway {
         self.propose_after_cut(shard, 0, command).await
     }
 
-    /// Like [`Gateway::propose`], for a command that depends on what other shards did after this backup cut.
+    /// Like [`Gateway::propose`], for a command that depends on changes in other shards after this backup cut.
     pub(crate) async fn propose_after_cut(
         &self,
         shard: ShardId,

@@ -190,7 +190,7 @@ impl Gateway {
         let mut event = listener.try_next();
         let mut consistency = listener.initial_consistency();
         loop {
-            // The record of the message tells whether a method that has failed was its own.
+            // The message's record shows whether the failed method belongs to this message.
             let is_failure = |it: &Fact| matches!(it, Fact::HandlerFailed(it) if it.is_dead_letter);
             if let Some(ShardEvent::Turn(turn)) = event
                 && !turn.facts.iter().any(is_failure)

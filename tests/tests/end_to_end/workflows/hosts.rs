@@ -1,4 +1,4 @@
-//! Tests the way from a write to an undeclared host, through a stop, to the deploy that declares the host.
+//! Tests the path from a write to an undeclared host, through a suspension, to the deploy that declares the host.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

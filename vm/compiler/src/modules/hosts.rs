@@ -1,13 +1,13 @@
-//! The manifest's field `hosts`.
+//! The manifest's `hosts` field.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// What a project declares about the hosts that it writes to, by their names.
+/// A project's declarations for the hosts that it writes to, keyed by host name.
 pub type Hosts = BTreeMap<String, Host>;
 
-/// The defaults of two options of steps for the requests to one host.
+/// The defaults of two step options for requests to one host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -17,12 +17,12 @@ pub type Hosts = BTreeMap<String, Host>;
 pub struct Host {
     /// Whether a write that may have been performed can be sent again.
     pub idempotent: bool,
-    /// For how long the host remembers an idempotency key, as a duration such as `23h`.
+    /// How long the host retains an idempotency key, as a duration such as `23h`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_lifetime: Option<String>,
 }
 
-/// Returns why a declaration is invalid. One that could never match would leave its host undeclared without a word.
+/// Validates a declaration. One that could never match would silently leave its host undeclared.
 pub(super) fn check(name: &str, host: &Host) -> Result<(), String> {
     let is_name = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || "-._".contains(it);
     let is_ipv6 = name.strip_prefix('[').and_then(|it| it.strip_suffix(']'));

@@ -147,7 +147,7 @@ pub trait Host<'p> {
         None
     }
 
-    /// Learns that a node which is older than the current scope is about to be modified. Returns whether it wants to learn
+    /// Notifies the host that a node older than the current scope is about to be modified. Returns whether to notify it
     /// of further such writes in that scope.
     fn note_write(&self, _: &mut Machine<'p>, _: HeapId) -> bool {
         false

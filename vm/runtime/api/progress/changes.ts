@@ -74,7 +74,7 @@ function restoreFields(progress: MethodProgress, changes: Changes | undefined): 
   }
 }
 
-/** Returns the names of what a step has changed, and would find different if it ran again. */
+/** Returns the names of the values that a step has changed, and would find different if it ran again. */
 export function differencesFor({ fields, isDeep }: Changes): string[] {
   const current = fieldsByName();
   const names = fields.filter(it => !it.isAssignment && summaryOf(current.get(it.name)) !== it.before).map(it => `\`${it.name}\``);

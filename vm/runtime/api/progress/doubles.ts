@@ -27,7 +27,7 @@ function isHarmful(progress: MethodProgress, [, field, key, , form, before, afte
   const isAmount = typeof before === "number" || typeof before === "object";
   // Resetting an amount or a list would erase what later messages have added.
   if (form === "literal") return isAmount && (key !== field || hasChangedSinceFailure(progress, field!, before));
-  // The method has given back what it had taken, as in a `catch` block.
+  // The method has reverted its own change, as in a `catch` block.
   const isGivenBack = typeof after === "number" && key === field && record.added?.has(field) === false;
   return !isGivenBack || (after === 0 && hasChangedSinceFailure(progress, field!, before));
 }
@@ -103,7 +103,7 @@ function endsConcurrently({ entries }: MethodRecord): boolean {
   return outer.some(it => it.start < lastStart && it.end > lastStart);
 }
 
-/** Records what a failing method has changed. A retry that has made no progress has used none of its doubles, and so takes them back. */
+/** Records a failing method's changes. A retry that has made no progress has used none of its doubles, and so reverts them. */
 export function noteChangesAtFailure(progress: MethodProgress): void {
   const { record, retry, lastEntryAt } = progress;
   // Only the changes of this turn are known.

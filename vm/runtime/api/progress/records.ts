@@ -1,11 +1,11 @@
-// The records of what a method without a caller has done, and of the retry of its dead letter.
+// The progress records of a method without a caller, and of the retry of its dead letter.
 
 import type { StepWrites } from "../retries/records.ts";
 import type { Progress } from "../retries/storage.ts";
 
 declare module "../records.ts" {
   interface Frame {
-    /** What it has done, or `null` if it cannot become a dead letter. */
+    /** Its progress, or `null` if it cannot become a dead letter. */
     progress?: MethodProgress | null;
   }
 
@@ -15,7 +15,7 @@ declare module "../records.ts" {
   }
 
   interface Step {
-    /** In a method without a caller: what it may assign, as it was at its start, and whether it has fetched an access token. */
+    /** In a method without a caller: the initial values of the data that it may assign, and whether it has fetched an access token. */
     before?: Surroundings;
     hasToken?: boolean;
     /** Whether its function has run again with another result, so that `value` is that of its first execution. */
@@ -52,14 +52,14 @@ export interface Entry {
   generation?: number;
   /** The contents of a write outside steps, or their digest. */
   contents?: string;
-  /** Its result, or what a step needs to run again, and the changes that a step has made. */
+  /** Its result, or the data that a step needs to run again, and the changes that a step has made. */
   data?: Progress & Outcome;
   bytes: number;
   /** Whether the method has failed with its error. */
   isCause?: boolean;
-  /** How it had ended in the previous execution, if the method had gone on from it. */
+  /** Its final state in the previous execution, if the method continued past it. */
   earlierState?: Entry["state"];
-  /** What it has changed, if it is a step without an effect. */
+  /** Its change, if it is a step without an effect. */
   change?: StepWrites["change"];
   /** Whether it is a step inside another. */
   isInner?: boolean;
@@ -76,13 +76,13 @@ export interface MethodRecord {
   entries: Map<string, Entry>;
   positions: number;
   bytes: number;
-  /** When the first work began for which there was no room. */
+  /** The start time of the first work that did not fit in the record. */
   fullSince?: number;
   /** Whether a step has called a worker, which unlike a service does not recognise a repetition. */
   hasWorkerCalls?: boolean;
   /** Whether the method has fetched an access token. */
   hasTokens?: boolean;
-  /** The values that it has drawn outside steps, by their place and source, and their size. */
+  /** The values that it has drawn outside steps, by their location and source, and their size. */
   draws?: Map<string, Draw[]>;
   drawnLength?: number;
   /** The fingerprints of the fields when it failed. */
@@ -107,7 +107,7 @@ export interface MethodProgress {
   /** The values of the fields before its first execution, if they are known. */
   initialFields?: unknown[];
   counts?: Map<string, number>;
-  /** The number of values that this execution has drawn, by their place and source. */
+  /** The number of values that this execution has drawn, by their location and source. */
   drawn?: Map<string, number>;
   /** When its latest entry has ended, or a retry has reached one. */
   lastEntryAt?: number;
@@ -138,18 +138,18 @@ export interface Retry {
   /** Those that it had not reached at the failure, because the method remembers its progress. A later equal write may be a new one. */
   leftOut?: Set<Entry>;
   startedAt: number;
-  /** Whether it has got beyond the completed work. */
+  /** Whether it has advanced beyond the completed work. */
   hasNewWork?: boolean;
   /** The values of earlier executions that it has not emitted again. */
   emitted: number[];
-  /** What it has changed outside steps. Set while it runs the code that follows completed work, or precedes all. */
+  /** The originals of its changes outside steps. Set while it runs the code that follows completed work, or precedes all. */
   originals: object[] | undefined;
   /** How many of those precede an entry, and so belong to code that has certainly run before. */
   repeatedOriginals: number;
   /** The values of the fields at its start. */
   inherited: Map<string, unknown>;
   reassigned: Map<string, Reassigned>;
-  /** The objects that it has got from skipped steps which have changed fields, with their fingerprints. */
+  /** The objects that it has received from skipped steps which have changed fields, with their fingerprints. */
   copies: Map<unknown, string>;
   /** The changes that it has made a second time, until an operator has decided about them, and that decision. */
   doubles?: Change[];

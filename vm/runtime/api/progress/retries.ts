@@ -10,7 +10,7 @@ import type { Entry, MethodProgress, Retry } from "./records.ts";
 
 const EMITTED_MAX = 1000;
 
-/** Stands for a request in a question to an operator. */
+/** A placeholder for the step of a request that needs an operator's decision. */
 export const NO_STEP = { name: "" } as Step;
 export const PASSED_OVER = "had failed before the message became a dead letter, and the method then made another write, perhaps in its place";
 

@@ -72,7 +72,7 @@ function keepOutcome(progress: MethodProgress, entry: Entry, step: Step, changes
   }
 }
 
-/** The function has met its own changes, so what it has computed from them may differ from the first time. */
+/** The function has read its own changes, so the values computed from them may differ from the first execution. */
 function restoreFirstResult(step: Step, { changes, firstResult }: NonNullable<Step["repetition"]>): void {
   if (!firstResult || step.state !== "completed") return;
   const body = step.source ?? step.body;
@@ -170,7 +170,7 @@ async function confirmRepetition(retry: Retry, step: Step, changes: Changes): Pr
   if (differences === "" || retry.confirmed?.has(step.name)) return;
   const problem = `is part of a retried dead letter, and must run again to change the method's objects, but has already changed ${differences} `
     + "(`--resend` runs it on today's values, and repeats neither its writes nor its changes to the fields)";
-  // An answer cannot stand in for those changes.
+  // An answer cannot replace those changes.
   while (await askToRepeat(step, "E0364", problem)) continue;
   (retry.confirmed ??= new Set()).add(step.name);
 }

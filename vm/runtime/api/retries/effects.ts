@@ -1,4 +1,4 @@
-// Tells which steps and sagas may have had an effect.
+// Determines which steps and sagas may have had an effect.
 
 import type { Frame, Saga, Step, Task } from "../records.ts";
 import { convertLog } from "../stored.ts";
@@ -54,7 +54,7 @@ export function endsOtherSagas({ names, frame }: Task): boolean {
   return names.work !== undefined && hasOpenEffects(frame) && scheduler("isUncaught", names.work);
 }
 
-/** A `catch` block or a saga would take such a write for one that has not happened. */
+/** A `catch` block or a saga would assume that such a write has not happened. */
 export function hasUnansweredWrite({ journal }: Step): boolean {
   const isUnanswered = (it: Request): boolean => isInDoubt(it) && !it.isForToken && !(it.state.is === "unknown" && it.state.isTurnedAway);
   return journal !== undefined && (journal.requests.some(isUnanswered) || [...(journal.steps?.values() ?? [])].some(hasUnansweredWrite));

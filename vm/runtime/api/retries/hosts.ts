@@ -5,7 +5,7 @@ import type { Hosts } from "../records.ts";
 import { scheduler } from "../tasks.ts";
 import type { Request } from "./records.ts";
 
-/** The declarations of a later deploy, which a run has got with a decision. */
+/** The declarations of a later deploy, which a run has received with a decision. */
 let received: Hosts | undefined;
 /** The undeclared hosts that the instance has announced. */
 let announced: Set<string> | undefined;
@@ -32,7 +32,7 @@ function isPromised({ kind, outgoing }: Request): boolean {
   return kind.startsWith("PUT ") || kind.startsWith("DELETE ") || outgoing?.keyHeader !== undefined;
 }
 
-/** Returns `undefined` if nobody has said whether a repetition is safe. */
+/** Returns `undefined` if nothing specifies whether a repetition is safe. */
 function knownSafety(request: Request): boolean | undefined {
   const { step } = request;
   const given = option(step, "idempotent");
@@ -64,7 +64,7 @@ export function declarationOfHost(host: string, isIdempotent: boolean): string {
   return `"hosts": { "${host}": { "idempotent": ${isIdempotent} } }`;
 }
 
-/** Tells the author about an undeclared host before an outage does. No check of the source can see the hosts inside SDKs. */
+/** Warns about an undeclared host before an outage exposes it. No check of the source can see the hosts inside SDKs. */
 export function announceHost(request: Request): void {
   const host = undeclaredHostOf(request);
   if (host === undefined || announced?.has(host)) return;

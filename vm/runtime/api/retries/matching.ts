@@ -1,4 +1,4 @@
-// Decides what a request of the script is, from facts about the earlier ones. It changes nothing: `requests.ts` acts on the result.
+// Classifies a request of the script from facts about the earlier ones. It changes nothing: `requests.ts` acts on the result.
 
 export const CHANGED_ADVICE = "compute changing values before the step, or give each write a step of its own";
 export const QUEUE_ADVICE = "if steps share a queue, write `queue.add(() => step(…))`";

@@ -99,7 +99,7 @@ function reportLateRetry({ step, kind, state }: Request): void {
   scheduler("report", "ambiguous", labelOf(step), `${kind} was taken for the retry of an equal write, over an hour after that had failed`);
 }
 
-/** A vendor's SDK knows what its receiver can take. An author's loop only knows that something has failed. */
+/** A vendor's SDK knows which retries its receiver tolerates. An author's loop only knows that something has failed. */
 function isRetryOfPackage({ isFromOwnCode, current }: Listener, request: Request): boolean {
   return !isFromOwnCode && !scheduler("hasOwnWaitSince", waitOf(request), current?.scope);
 }

@@ -6,7 +6,7 @@ import type { Parts } from "./parts.ts";
 
 declare module "../records.ts" {
   interface Frame {
-    /** The writes outside steps whose answers the script has not got. */
+    /** The writes outside steps whose answers the script has not received. */
     unanswered?: Request[];
     /** The keys that packages have generated for the latest of those writes that were cancelled. */
     cancelledKeys?: Set<string>;
@@ -15,7 +15,7 @@ declare module "../records.ts" {
   interface Step {
     /** Set in a method that may become a dead letter. */
     writes?: StepWrites;
-    /** What its tries have done. */
+    /** The journal of its tries. */
     journal?: Journal;
     /** The values that the enclosing step drew before it, and the last try of that step which has called it. */
     draws?: Draws;
@@ -63,18 +63,18 @@ export interface Journal {
   missedReads?: Map<string, string>;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
-  /** Where its latest try has changed older data, until the author or an operator allows a repetition. */
+  /** The location at which its latest try changed older data, until the author or an operator allows a repetition. */
   changedAt?: string;
 }
 
-/** What the script's own code has written in a step. `vm/src/tasks/turn/changes.rs` fills it. */
+/** The changes that the script's own code has made in a step. `vm/src/tasks/turn/changes.rs` fills it. */
 export interface StepWrites {
   /** Whether it has changed data that is older than its method, and whether that was more than the assignment of a named field. */
   hasChangedState?: true;
   hasChangedObjects?: true;
   /** Whether it has changed an object that its method has made or was given. */
   hasChangedLocals?: true;
-  /** Where it has first changed older data in a way that must not be repeated, and whether its last request is a write. */
+  /** The location of its first change to older data that must not be repeated, and whether its last request is a write. */
   change?: { at: string; precedesWrite: boolean };
   /** The properties that it has assigned, and for each whether it has computed the value from the earlier one. */
   keys: Record<string, boolean>;
@@ -91,9 +91,9 @@ export interface Try {
   /** The result of the function. */
   work?: unknown;
   isAbandoned: boolean;
-  /** Where it has first changed older data. While this is `null`, `vm/src/tasks/turn/changes.rs` watches for that. */
+  /** The location of its first change to older data. While this is `null`, `vm/src/tasks/turn/changes.rs` watches for one. */
   changedAt?: string | null;
-  /** Where it has last assigned a literal to older data. The VM sets it. */
+  /** The location of its last assignment of a literal to older data. The VM sets it. */
   assignedAt?: string;
   writes?: StepWrites;
   /** Ends the wait for the function. */
@@ -220,25 +220,25 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   isReported?: boolean;
   /** The hash of a write's contents. */
   hash?: number;
-  /** Whether it may be resent although its receiver may ignore keys: a package has repeated it, or the last attempt was turned away. */
+  /** Whether it may be resent although its receiver may ignore keys: a package repeated it, or the last attempt was rejected unprocessed. */
   hasConsent?: boolean;
   /** Set between the resume of a run that had stopped at its answer, and the next delivery of that answer. */
   resume?: { decision: Decision | undefined };
   /** Whether it is resent because the run has been resumed after its refusal. */
   isResumed?: boolean;
-  /** Why the function could not use its failure in a turn that was discarded. Without a reason, the resends go on. */
+  /** The reason that the function could not handle its failure in a discarded turn. Without a reason, the resends continue. */
   withdrawal?: string;
 }
 
-/** What is known about the effect of a request. `states.ts` has the transitions. */
+/** The known effect of a request. `states.ts` has the transitions. */
 export type State = Unsent | Open | Unknown | Answered;
 
 /** No attempt has had an effect. */
 export interface Unsent {
   is: "unsent";
-  /** How the last attempt has ended, if there was one. */
+  /** The outcome of the last attempt, if there was one. */
   outcome?: Outcome;
-  /** Whether only an operator says so. The receiver may then still be working on an attempt. */
+  /** Whether this state rests only on an operator's decision. The receiver may then still be processing an attempt. */
   isDecided?: boolean;
 }
 
@@ -261,12 +261,12 @@ export interface Open {
 /** An attempt may have had an effect. */
 export interface Unknown {
   is: "unknown";
-  /** When that attempt was sent, which is when the receiver's memory of the key began. */
+  /** The time at which that attempt was sent, and so the start of the receiver's retention of the key. */
   since: number;
   outcome?: Outcome;
-  /** Why a resend cannot settle it. */
+  /** The reason that a resend cannot settle it. */
   obstacle?: string;
-  /** Whether each attempt was turned away, as with status 503. Only a proxy says that after an effect. */
+  /** Whether each attempt was rejected unprocessed, as with status 503. Only a proxy returns such a status after an effect. */
   isTurnedAway?: boolean;
 }
 
@@ -281,9 +281,9 @@ interface Answered {
 }
 
 /**
- * What is known about the script's latest wait for a request. `listeners.ts` has the transitions.
+ * The state of the script's latest wait for a request. `listeners.ts` has the transitions.
  *
- * The script has *missed* the answer if it has got a `failure`, has `aborted` the request for another reason than a timeout of its
+ * The script has *missed* the answer if it received a `failure`, `aborted` the request for a reason other than a timeout of its
  * step, or if the answer was `unseen` because it arrived after a race was lost. It may then retry the request by itself. A request is
  * `withdrawn` if its wait has ended in the turn in which it began.
  */

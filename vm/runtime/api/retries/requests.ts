@@ -121,7 +121,7 @@ async function repeatRecorded(listener: Listener, request: Request, draws: Draws
   await pursue(listener, request);
 }
 
-/** Another write, such as one to a second provider, would take a write in doubt for one that has not happened. */
+/** Another write, such as one to a second provider, would assume that a write in doubt has not happened. */
 function doubtBefore(current: Try | undefined): string | undefined {
   if (!current || current.step.options.otherwise) return undefined;
   const isLate = (it: Request): boolean => isInDoubt(it) && !isRepeatable(it) && hasLostRace(it.listener!);

@@ -184,10 +184,10 @@ function afterResume(listener: Listener, request: Request, attempt: Open, decisi
   reopen(request);
 }
 
-/** Keeps a failure from the function, which has shown in a discarded turn that it cannot use it. */
+/** Withholds a failure from the function, which could not handle it in a discarded turn. */
 function afterWithdrawal(listener: Listener, request: Request, attempt: Open, problem: string): Promise<void> | void {
   if (problem === "") return awaitBackoff(listener, request, attempt.startedAt);
-  // `pursue` asks about it.
+  // `pursue` requests the operator's decision.
   if (obstacleTo(request)) return undefined;
   const decided = suspend(request.step, "E0361", `has failed ${countText(Math.max(request.failures, 1))}: ${problem}`);
   return awaitDecision(listener, request, decided, attempt.startedAt);

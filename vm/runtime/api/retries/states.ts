@@ -29,7 +29,7 @@ const KINDS: Record<Meaning, ErrorKind | undefined> = {
   inconclusive: "transient",
 };
 
-/** The transient statuses with which a server says that it has not begun the work. */
+/** The transient statuses with which a server reports that it has not begun the work. */
 const TURNED_AWAY = [408, 425, 503];
 
 export const NEW: State = Object.freeze({ is: "unsent" });
@@ -113,7 +113,7 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
   }
   if (meaning === "inconclusive") {
     const isGone = request.kind.startsWith("DELETE ") && GONE.includes(status!);
-    // The function may well tell "deleted" from "never existed", unless it is an undo or its author has said otherwise.
+    // The function may distinguish "deleted" from "never existed", unless it is an undo or has `idempotent: true`.
     const mayHandle = request.step.isUndo || option(request.step, "idempotent") === true;
     if (isGone && mayHandle) return { is: "answered", since, outcome: { value, isThrown, status }, isGone };
     const advice = isGone ? " (if the function takes it for a success, give the step `idempotent: true`)" : "";

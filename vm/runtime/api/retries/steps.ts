@@ -121,7 +121,7 @@ function stopIfUncaught({ caller, journal }: Step, error: unknown): Request | un
   return journal!.requests.find(it => it.key === key && isRefusedOrRejected(it));
 }
 
-/** Asks about such a refusal instead of undoing a saga. Returns the error that ends the step, unless its function must run again. */
+/** Requests a decision on such a refusal instead of undoing a saga. Returns the step's error, unless its function must run again. */
 async function askAboutRefusal(step: Step, request: Request, error: unknown): Promise<unknown> {
   const problem = `has thrown after ${describeFailure(request)}: ${messageOf(error)}; a resume runs its function again, and \`--fail REASON\` makes it final`;
   try {

@@ -193,7 +193,7 @@ function mayGiveUp(step: Step): boolean {
   return step.options.otherwise !== undefined || (step.options.retry?.isLimited === true && !step.mustFinish && !hasUnansweredWrite(step));
 }
 
-/** Returns why the function must keep waiting for a request whose failure it has got in this turn. An empty reason needs no operator. */
+/** Returns why the function must keep waiting for a request whose failure it received in this turn. An empty reason needs no operator. */
 function reasonToStay(current: Try, request: Request, verdict: Verdict): string | undefined {
   const { step, journal, changedAt } = current;
   if (isLastingConflict(request) && request.failures < attemptsOf(step)) return "";

@@ -1,4 +1,4 @@
-// Tells how the script's waits for its requests have ended.
+// Reports how the script's waits for its requests have ended.
 
 import { convertWait, convertWaits } from "../stored.ts";
 import type { Request, Try, Wait } from "./records.ts";

@@ -12,9 +12,9 @@ use js::image::layout::{scope, symbol};
 use js::image::{Attributes, Class, HeapNode, Slot};
 use js::machine::Machine;
 
-/// The property of a try that holds the place of its first change, and is `null` until then.
+/// The property of a try that holds the location of its first change, and is `null` until then.
 const CHANGED_AT: &str = "changedAt";
-/// The property of a try that holds the place of its last assignment of a literal.
+/// The property of a try that holds the location of its last assignment of a literal.
 const ASSIGNED_AT: &str = "assignedAt";
 /// The property of a try that lists the nodes and keys which it has reset.
 const RESET: &str = "reset";
@@ -60,7 +60,7 @@ pub(super) fn note_write(
     }
     for each in unchanged {
         let is_change = match &write.key {
-            // Another try of this step gets the inner step's result, but makes the changed data anew.
+            // Another try of this step gets the inner step's result, but recreates the changed data.
             _ if each.record != innermost.record => target.index() > each.scope.index(),
             Some(key) if write.is_reset => {
                 add_reset(machine, each.record, target, key);
@@ -95,7 +95,7 @@ fn note_write_outside_steps(machine: &mut Machine<'_>, program: &Program, target
     true
 }
 
-/// Records what the retry of a dead letter must know about a completed step.
+/// Records the facts about a completed step that the retry of a dead letter needs.
 fn describe_write(machine: &mut Machine<'_>, writes: HeapId, write: &Write, instance: HeapId) {
     let method = method_of(machine, machine.state.scope);
     if method.is_some_and(|it| write.target.index() < it.index()) {

@@ -1,8 +1,8 @@
 //! Withdraws a turn whose input a step's function cannot handle, so that the function keeps waiting for its request.
 //!
 //! Only running the function shows whether it handles a timeout or a failed attempt. If it throws instead,
-//! `runtime/api/retries` asks for the turn to be discarded. The turn then runs once more, and begins with a call that tells
-//! the runtime to keep the input from the function.
+//! `runtime/api/retries` requests that the turn be discarded. The turn then runs again, and begins with a call that instructs
+//! the runtime to withhold the input from the function.
 
 use super::handlers::call_runtime;
 use super::host::TaskHost;
@@ -109,7 +109,7 @@ pub(super) fn run_withdrawable(
     turn
 }
 
-/// In the repetition of a withdrawn turn, tells the runtime about the withdrawal.
+/// In the repetition of a withdrawn turn, notifies the runtime of the withdrawal.
 pub(super) fn announce(
     machine: &mut Machine<'_>,
     host: &TaskHost<'_>,

@@ -32,7 +32,7 @@ impl Write {
         let instructions = &machine.code.function(function).instructions;
         let key = key_of(machine, instructions.get(site as usize));
         let is_update = key.is_some() && is_update(instructions, site);
-        // A function that takes a value and clears its place would find nothing a second time.
+        // A function that reads a value and clears its slot would find nothing a second time.
         let is_literal = key.is_some() && !is_update && assigns_literal(instructions, site);
         let offset = machine.code.offset_of(function, site).unwrap_or(0);
         Some(Write {

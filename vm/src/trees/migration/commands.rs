@@ -162,7 +162,7 @@ pub(crate) fn others(program: &Program, worker: &WorkerDefinition) -> OtherEffec
     effects.collect()
 }
 
-/// Describes all that decides about a worker's requests and its result. For a workflow, that is its code.
+/// Describes everything that determines a worker's requests and its result. For a workflow, that is its code.
 pub(crate) fn behaviour_of(program: &Program, worker: &WorkerDefinition) -> Vec<String> {
     let texts = Renderer {
         program,

@@ -1,7 +1,7 @@
-//! Tracks a node whose whole disk has returned to an earlier state.
+//! Tracks a node whose whole disk has been rolled back.
 //!
-//! It cannot know where its logs used to end, or even which replicas it had. Each replica is therefore unconfirmed, and takes
-//! no part in elections, until a leader or the other voters have told it how much it must have.
+//! The node cannot know where its logs ended, or even which replicas it had. Each replica is therefore unconfirmed, and takes
+//! no part in elections, until a leader or the other voters have reported the log position that it must reach.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -24,11 +24,11 @@ const RESTORED: &str =
 #[derive(Default)]
 pub(super) struct Restores {
     stored: Stored,
-    /// The groups that are confirmed. A crash forgets them, which only makes them wait again.
+    /// The confirmed groups. A crash loses this set, which only makes them wait again.
     confirmed: BTreeSet<GroupId>,
     /// The groups in which this process has voted for another node.
     voted: BTreeSet<GroupId>,
-    /// Since when a finished restore has been reported.
+    /// The time at which reporting of a finished restore began.
     ended_at: Option<Instant>,
 }
 
@@ -40,11 +40,11 @@ struct Stored {
     at_risk: BTreeSet<u32>,
 }
 
-/// What a restored replica must have before it is trusted again.
+/// The log position that a restored replica must reach before it is trusted again.
 #[derive(Clone, Copy)]
 pub(crate) struct Confirmation {
     pub(crate) through: Option<LogId>,
-    /// Whether even that may lack acknowledged entries.
+    /// Whether even a log that reaches `through` may lack acknowledged entries.
     pub(crate) may_have_lost: bool,
 }
 
@@ -78,17 +78,17 @@ impl Repairs {
         Ok(())
     }
 
-    /// Returns how often this node has noticed a restore.
+    /// Returns the number of restores that this node has detected.
     pub(in crate::replication) fn restores(&self) -> u64 {
         self.state.lock().restores.stored.count
     }
 
-    /// Records a vote, which turns out to be unfounded if a restore is revealed later.
+    /// Records a vote, which proves unfounded if a restore is detected later.
     pub(in crate::replication) fn note_vote(&self, group: GroupId) {
         self.state.lock().restores.voted.insert(group);
     }
 
-    /// Records a restore that the node `witness` has revealed.
+    /// Records a restore that was detected from the report of the node `witness`.
     pub(in crate::replication) fn note_restore(&self, count: u64, witness: &str) -> io::Result<()> {
         let mut state = self.state.lock();
         let mut stored = Stored {
@@ -119,7 +119,7 @@ impl Repairs {
         self.state.lock().restores.is_unconfirmed(group)
     }
 
-    /// Confirms a replica whose log ends at `last`, if it needs that. What it still lacks becomes an ordinary repair.
+    /// Confirms a replica whose log ends at `last`, if it is unconfirmed. Any missing entries become an ordinary repair.
     pub(crate) fn confirm(
         &self,
         replica: ReplicaAddress,
@@ -170,7 +170,7 @@ impl Repairs {
         }
     }
 
-    /// Forgets a finished restore that has been reported for long enough.
+    /// Clears a finished restore that has been reported for long enough.
     pub(crate) fn forget_old_restore(&self) {
         let mut state = self.state.lock();
         let Restores {

@@ -81,7 +81,7 @@ fn is_justified(world: &World, order: &Order, (code, message): &(String, String)
     let has_restore = !world.lost_ms.is_empty();
     match code.as_str() {
         "E0301" => message.contains("reading 'code'"),
-        // Without an undo of its own, the step `ship` cannot tell a bare 402 from an unpaid account.
+        // Without an undo of its own, the step `ship` cannot distinguish a bare 402 from an unpaid account.
         "E0361" | "E0362"
             if message.starts_with("step \"ship\"") && message.contains("status 402") =>
         {

@@ -1,6 +1,6 @@
 //! Selects the instance for a message to a bare name before the message is logged.
 //!
-//! The shard of the name cannot see the mailboxes in other shards, and those cannot refuse what it has accepted.
+//! The shard of the name cannot see the mailboxes in other shards, and those cannot refuse a message that it has accepted.
 
 use std::sync::Arc;
 

@@ -141,7 +141,7 @@ impl<'d> Consumer<'d> {
         }
     }
 
-    /// Asks for messages, which arrive at `inbox`.
+    /// Requests messages, which arrive at `inbox`.
     pub(super) async fn pull(&self, inbox: Subject, request: &Value) -> Result<(), StreamError> {
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{}.{}", self.stream, self.name);
         let subject = Subject::new(&subject).map_err(StreamError::refused)?;

@@ -40,7 +40,7 @@ pub(super) struct Routed {
     pub(super) publisher: Option<[u8; 8]>,
 }
 
-/// What the deliveries to all shards share.
+/// The state shared by the deliveries to all shards.
 pub(super) struct Delivery<'a> {
     pub(super) gateway: &'a Gateway,
     pub(super) reader: StreamReader,
@@ -52,7 +52,7 @@ pub(super) struct Delivery<'a> {
 /// The result of a batch.
 struct Progress {
     count: usize,
-    /// Why the next message has to wait.
+    /// The reason that the next message must wait.
     obstacle: Option<String>,
 }
 
@@ -76,7 +76,7 @@ impl Delivery<'_> {
             let messages = next_batch(&queue, limit);
             let offered = messages.len();
             let Progress { count, obstacle } = self.offer(shard, messages, &mut queue).await?;
-            // What a shard does not accept has been logged in vain.
+            // Logging messages that the shard does not accept is wasted work.
             let fitting = (count + count / 4 + 1).min(BATCH_MESSAGES_MAX);
             limit = if count < offered {
                 count.max(1)

@@ -1,4 +1,4 @@
-//! Consumes a JetStream stream for a worker: each message once, in order for its key, and no faster than its instance can take it.
+//! Consumes a JetStream stream for a worker: each message once, in order for its key, and no faster than its instance accepts it.
 //!
 //! One node reads the stream (`source`), selects the instances, and sends each shard its messages in batches (`delivery`). The
 //! shards store the position (`position`), so the consumer only moves messages and can be replaced at any time. The operator

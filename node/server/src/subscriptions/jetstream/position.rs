@@ -1,6 +1,6 @@
-//! Makes this node the only reader of a stream, and finds out which messages the shards have accepted.
+//! Makes this node the only reader of a stream, and determines which messages the shards have accepted.
 //!
-//! The shards name the accepted messages themselves, so the result does not depend on the `key` function that routed them.
+//! The shards list the accepted messages themselves, so the result does not depend on the `key` function that routed them.
 
 use std::collections::BTreeSet;
 
@@ -14,19 +14,19 @@ use super::consumer::{Consumer, StreamError};
 use super::stored_message::StoredMessage;
 use crate::gateway::Gateway;
 
-/// The position that earlier readers have left.
+/// The position that earlier readers reached.
 pub(super) struct Position {
     /// The new reader.
     pub(super) reader: StreamReader,
     /// The message up to which all are accepted; `None` if the worker has never had a reader of this stream.
     pub(super) floor: Option<StreamMark>,
-    /// The accepted messages, of which those above the floor are complete.
+    /// The accepted messages. The set is complete above the floor.
     pub(super) accepted: BTreeSet<StreamMark>,
     /// The latest backup cut of a shard.
     pub(super) cut: u64,
 }
 
-/// Shuts out all earlier readers, and returns their position.
+/// Fences off all earlier readers, and returns their position.
 pub(super) async fn take_over(
     gateway: &Gateway,
     name: &Address,
@@ -37,7 +37,7 @@ pub(super) async fn take_over(
         stream: stream.to_owned(),
         epoch: ReaderEpoch::default(),
     };
-    // The default epoch shuts out nobody, so the first round only reads.
+    // The default epoch fences off no reader, so the first round only reads.
     let (records, _) = open_all(gateway, &reader).await?;
     let latest = records.iter().map(|it| it.epoch.number).max();
     reader.epoch = ReaderEpoch {

@@ -34,7 +34,7 @@ pub(super) struct Reader<'a> {
     pub(super) status: &'a SubscriptionStatus,
 }
 
-/// What becomes of a message that has been read.
+/// The decision about a message that has been read.
 enum Verdict {
     Deliver(Routed),
     /// An earlier reader has delivered it.
@@ -74,7 +74,7 @@ impl Reader<'_> {
     /// Reads the stream until an error occurs.
     pub(super) async fn read(&self) -> Result<Infallible, StreamError> {
         let Reader { gateway, name, .. } = *self;
-        // A missing stream must not cost a command in every shard.
+        // A missing stream must not cause a command in every shard.
         stream_info(gateway, self.stream).await?;
         let selector = gateway.selector(name, self.program).await?;
         let position = take_over(gateway, name, self.stream).await?;
@@ -133,7 +133,7 @@ impl Reader<'_> {
         Ok(StreamMark { sequence, ..last })
     }
 
-    /// Creates the consumer if it is missing, and acknowledges what an earlier reader has left.
+    /// Creates the consumer if it is missing, and acknowledges the messages that an earlier reader left unacknowledged.
     async fn prepare_consumer(
         &self,
         consumer: &Consumer<'_>,

@@ -1,7 +1,7 @@
 //! Reads the messages of a stream in order and without gaps, from any position.
 //!
-//! A pull consumer supplies most of them, and bounds the bytes in transit. Whatever it has delivered in vain, to an earlier reader or
-//! over a broken connection, is fetched by number. Waiting for its redelivery would take long, and change the order.
+//! A pull consumer supplies most of them, and bounds the bytes in transit. A message that it delivered to an earlier reader or over
+//! a broken connection is fetched by sequence number. Waiting for its redelivery would be slow, and would change the order.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -184,7 +184,7 @@ impl<'a> Source<'a> {
         self.pulls += 1;
         let inbox = format!("{}{}", self.inbox_prefix, self.pulls);
         let inbox = Subject::new(&inbox).map_err(StreamError::refused)?;
-        // A limit of 0 bytes is none.
+        // A limit of 0 bytes means no limit.
         let (batch, max_bytes) = if self.was_empty {
             (1, 0)
         } else {

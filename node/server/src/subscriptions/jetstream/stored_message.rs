@@ -14,7 +14,7 @@ use crate::gateway::Gateway;
 /// A message with its location in the stream.
 pub(super) struct StoredMessage {
     pub(super) mark: StreamMark,
-    /// The message, whose reply subject takes the acknowledgement.
+    /// The message. The acknowledgement is sent to its reply subject.
     pub(super) message: BusMessage,
 }
 

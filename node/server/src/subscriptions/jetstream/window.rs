@@ -9,7 +9,7 @@ use cluster::record::StreamMark;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-/// The size of a window, and the least that a message counts, which allows 2,048 of them.
+/// The size of a window, and the minimum size counted for a message, which together allow 2,048 messages.
 const BYTES_MAX: usize = 32 << 20;
 const MESSAGE_BYTES_MIN: usize = 16 << 10;
 
@@ -64,7 +64,7 @@ impl Window {
         });
     }
 
-    /// Notes that messages need no further delivery. A shard that has accepted them names its last `cut`.
+    /// Records that messages need no further delivery. `cut` is the last backup cut of the shard that accepted them, if any.
     pub(super) fn finish(&self, marks: impl IntoIterator<Item = StreamMark>, cut: u64) {
         let mut slots = self.slots.lock();
         slots.cut = slots.cut.max(cut);

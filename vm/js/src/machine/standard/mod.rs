@@ -82,9 +82,9 @@ pub struct State<'p> {
     /// Whether the script's own functions must not modify module objects, as in a command tree.
     pub(crate) protects_modules: bool,
     /// Writes to the nodes below this index are examined: all with `protects_modules`, and otherwise those that are older
-    /// than the current scope, for as long as the host wants to know of them.
+    /// than the current scope, for as long as the host requests notifications.
     pub(crate) watched_below: u32,
-    /// The name of the private field that is being assigned, which the instruction does not tell.
+    /// The name of the private field that is being assigned, which the instruction does not specify.
     pub assigned_field: Option<HeapId>,
     /// Whether frozen values are compared by content.
     pub compares_contents: bool,

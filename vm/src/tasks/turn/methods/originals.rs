@@ -1,5 +1,5 @@
-//! Keeps the earlier contents of what the retry of a dead letter changes outside steps, until it is beyond the work that the
-//! failed execution has done. `runtime/api/progress/doubles.ts` can then tell which changes count twice, and undo them.
+//! Keeps the earlier contents of the data that the retry of a dead letter changes outside steps, until it is beyond the work of
+//! the failed execution. `runtime/api/progress/doubles.ts` can then determine which changes count twice, and undo them.
 //!
 //! An *original* is a record with the slots below. A named property or a variable has one of its own. For any other write,
 //! such as `push`, it holds a copy of the whole node.
@@ -114,7 +114,7 @@ fn has_contents(node: &HeapNode) -> bool {
     )
 }
 
-/// Compares by content, because a retry makes its objects anew.
+/// Compares by content, because a retry recreates its objects.
 fn is_same(machine: &Machine<'_>, left: &Slot, right: &Slot) -> bool {
     let mut pending = vec![(left, right)];
     let mut visited = 0;

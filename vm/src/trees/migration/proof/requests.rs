@@ -10,7 +10,7 @@ use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
 use crate::protocol::migration::Blocker;
 use crate::trees::migration::commands::{Command, Kind, behaviour_of};
 
-/// A command that decides about requests, without its position. Steps that have only moved are a matter of order.
+/// A command that affects requests, without its position. Steps that have only moved are a matter of order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Decision<'a> {
     name: Option<&'a str>,
@@ -18,7 +18,7 @@ struct Decision<'a> {
     body: &'a str,
     /// The conditions that can skip it.
     conditions: Vec<&'a str>,
-    /// For a spawn, all that the child and its descendants do.
+    /// For a spawn, the behaviour of the child and its descendants.
     children: Vec<String>,
 }
 
