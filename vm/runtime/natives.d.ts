@@ -20,6 +20,10 @@ interface Natives {
   /** Converts a table whose values are all strings. */
   "fetch.plainHeaderRecord"(table: Map<string, unknown>, omitted: Set<string>): Record<string, string> | undefined;
 
+  /** Lets an object select a secret as the value of a header, as the script's literal `{ secret: NAME }` can. */
+  markSecret<T extends object>(value: T): T;
+  isMarkedSecret(value: unknown): boolean;
+
   /** Compresses to raw DEFLATE, with a level from 0 to 9. */
   deflate(data: BufferSource, level: number): ArrayBuffer;
   /** Decompresses as much raw DEFLATE as there is. */

@@ -32,20 +32,53 @@ export const Order = workflow(async delay => {
   return "paid";
 });
 
-export const Idle = workflow(async () => {
-  setInterval(() => post("beat"), 5000);
-  void sleep("10s").then(() => post("remind"));
+const delay = ms => new Promise(resolve => setTimeout(() => resolve(), ms));
+
+async function remind(wait) {
+  await wait;
+  await post("remind");
+}
+
+async function expire() {
+  await sleep("1h");
+  throw new Error("too late");
+}
+
+const TIMERS = {
+  interval: () => void setInterval(() => post("beat"), 5000),
+  callback: () => void sleep("10s").then(() => post("remind")),
+  sleep: () => void remind(sleep("1d")),
+  promise: () => void remind(new Promise(resolve => setTimeout(resolve, 5000))),
+  until: () => void remind(until(() => false, { timeout: "1d", otherwise: false })),
+  reminder: () => Promise.race([get("fast"), remind(delay(5000))]),
+
+  throwing: () => Promise.race([get("fast"), expire()]),
+  rejecting: () => Promise.race([get("fast"), new Promise((_, reject) => setTimeout(() => reject(new Error("too late")), 5000))]),
+  returning: () => Promise.race([get("fast"), sleep("1h").then(() => "too late")]),
+  signal: () => get("fast", { signal: AbortSignal.timeout(5000) }),
+  aborting() {
+    const controller = new AbortController();
+    setTimeout(() => controller.abort(), 5000);
+    return get("fast", { signal: controller.signal });
+  },
+  cancelled: () => race([() => get("fast"), () => remind(sleep("1d"))]),
+};
+
+export const Idle = workflow(async form => {
+  await TIMERS[form]();
   return "done";
 });
 
 const RACES = {
-  mirrors: () => Promise.any([get("slow"), get("fast")]),
+  mirrors: () => Promise.any([fetch("https://bank.example/slow"), get("fast")]),
+  readThenWrite: () => Promise.any([remind(fetch("https://bank.example/slow")), get("fast")]),
+  lateReadThenWrite: () => Promise.race([step("both", () => remind(get("slow"))), sleep(100)]),
   steps: () => Promise.race([step("slow", () => get("slow")), step("fast", () => get("fast"))]),
   child: () => Promise.race([spawn(Receipt, "1d"), get("fast")]),
   cancelling: () => race([() => spawn(Receipt, "1d"), () => get("fast")]),
-  deadline: () => Promise.race([step("charge", () => post("slow")), sleep(500)]),
+  deadline: () => Promise.race([step("charge", () => fetch("https://bank.example/slow", { method: "POST" })), sleep(500)]),
   pool: () => Promise.race([step("mail", () => post("slow")), get("fast")]),
-  bare: () => Promise.race([post("slow"), sleep(500)]),
+  bare: () => Promise.race([fetch("https://bank.example/slow", { method: "POST" }), sleep(500)]),
 };
 
 export const Race = workflow(async form => {

@@ -41,15 +41,24 @@ describe("work that nothing awaits", () => {
     }
   });
 
-  test("a timer or a sleep is not reported", async () => {
-    const { worker, requests } = await run(Idle, undefined, []);
-    expect([worker.result, requests, worker.unresolved]).toEqual(["done", [], []]);
+  test.each(["interval", "callback", "sleep", "promise", "until", "reminder"])("code that waits for a timer is reported: %s", async form => {
+    const { worker } = await run(Idle, form, [], 1);
+    expect([worker.result, worker.unresolved]).toEqual(["done", [expect.stringMatching(/^cut off at .*ends.js:\d+.*waited for a timer/)]]);
+  });
+
+  test.each(["throwing", "rejecting", "returning", "signal", "aborting", "cancelled"])("a timeout is not reported: %s", async form => {
+    const { worker } = await run(Idle, form, [], 1);
+    expect([worker.result, worker.unresolved]).toEqual(["done", []]);
   });
 });
 
 describe("the loser of a race", () => {
   test.each(["mirrors", "cancelling"])("is dropped if it is a read, or was cancelled: %s", async form => {
     expect(await withSlow(Race, form, SILENT)).toEqual(["completed", []]);
+  });
+
+  test.each(["readThenWrite", "lateReadThenWrite"])("is reported if code waits for it: %s", async form => {
+    expect(await withSlow(Race, form, SILENT)).toEqual(["completed", [expect.stringContaining("other code waited for it")]]);
   });
 
   test.each(["steps", "child"])("is reported if it may yet write, as in a pool: %s", async form => {

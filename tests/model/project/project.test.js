@@ -70,7 +70,16 @@ test("a caller's text cannot stand for a secret", async () => {
   for (const key of ["troupe_secret_0_3_sms", `Basic ${btoa("me:troupe_secret_0_3_sms")}`]) {
     await expect(remote.notify(key)).rejects.toThrow("placeholder");
   }
-  for (const key of ["a tenant's key", `Bearer ${process.env.SIGNING_SECRET}`, { secret: "sms" }]) expect(await remote.notify(key)).toBe(200);
+  for (const key of ["a tenant's key", `Bearer ${process.env.SIGNING_SECRET}`]) expect(await remote.notify(key)).toBe(200);
+});
+
+test("only a literal of the script selects a secret", async () => {
+  await shop.answer("Http", () => ({ status: 200 }));
+  const { remote } = shop.get("Customer", "ann");
+  for (const client of ["fetch", "call"]) {
+    expect(await remote.forward(client)).toBe(200);
+    await expect(remote.forward(client, { key: { secret: "sms" } })).rejects.toThrow("only with a literal");
+  }
 });
 
 test("only a worker that is left out can be mocked", async () => {

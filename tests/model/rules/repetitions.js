@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
-import { saga, sleep, step, workflow } from "troupe";
+import { saga, service, sleep, step, workflow } from "troupe";
+import { Client, Queue, add, addLater, parse } from "forge";
 import { bearer, get, post, soon } from "../client.js";
 
 const charge = () => step("charge", () => post("charges"));
@@ -29,6 +30,8 @@ export const Fallback = workflow(() => step("pay", async () => {
   return (await Promise.race([first, sleep("5s")])) ?? post("charges");
 }));
 
+const TOTALS = {};
+
 /** Each form changes older data before a request whose token expires. */
 export const Renewal = workflow(class {
   cents = 500;
@@ -36,6 +39,9 @@ export const Renewal = workflow(class {
   hash = createHash("sha256");
   query = new URLSearchParams();
   items = [1, 2].values();
+  totals = {};
+  queue = new Queue();
+  client = new Client();
 
   async run(form) {
     const changes = {
@@ -44,9 +50,17 @@ export const Renewal = workflow(class {
       hash: () => this.hash.update("a"),
       query: () => this.query.append("a", "1"),
       iterator: () => this.items.next(),
+      packageFunction: () => add(this.totals, "eur", 5),
+      packageObject: () => this.queue.take(),
+      moduleData() {
+        add(TOTALS, "eur", 5);
+      },
+      packageLater: () => addLater(this.totals, "eur", 5),
+      bookkeeping: () => this.client.ping(),
+      cache: () => parse("1"),
     };
     await step("pay", async () => {
-      changes[form]();
+      await changes[form]();
       await get("rates", bearer("a"));
     });
   }
@@ -55,3 +69,12 @@ export const Renewal = workflow(class {
 export const Throttled = workflow(() => saga(() => step("charge", () => post("charges"), { undo: () => post("refunds") })));
 
 export const Mailing = workflow(() => step("all", () => void sleep(100).then(() => post("mails"))));
+
+/** Pays in two batches, and repeats the second if one of its payments is refused. */
+export const Batches = workflow(async ([middle, end]) => {
+  const pay = async (from, to) => {
+    for (let id = from; id < to; id++) await service("Bank").pay(id);
+  };
+  await pay(0, middle);
+  await pay(middle, end).catch(() => pay(middle, end));
+});

@@ -2,7 +2,7 @@
 
 import { serve } from "../mocks.js";
 import { SILENT, effects, paths, run } from "../runs.js";
-import { Fallback, Loop, Mailing, Renewal, Throttled } from "./repetitions.js";
+import { Batches, Fallback, Loop, Mailing, Renewal, Throttled } from "./repetitions.js";
 
 test.each(["bareRead", "racedRead", "racedWrite", "innerStep"])("a loop stops before it charges again after a timeout: %s", async form => {
   const { worker, requests } = await run(Loop, form, [200, SILENT], "1m");
@@ -14,9 +14,28 @@ test("a function stops before it replaces a write that has lost a race", async (
   expect([worker.error.code, paths(requests)]).toEqual(["E0364", ["slow"]]);
 });
 
-test.each(["taken", "takenPrivately", "hash", "query", "iterator"])("a function does not run again after this change: %s", async form => {
+const CHANGES = ["taken", "takenPrivately", "hash", "query", "iterator", "packageFunction", "packageObject", "moduleData"];
+
+test.each(CHANGES)("a function does not run again after this change: %s", async form => {
   const { worker } = await run(Renewal, form, [503, 401]);
   expect(worker.error.message).toContain("repeat its change at rules/repetitions.js");
+});
+
+test("a function does not run again if a package has changed the script's data after a wait", async () => {
+  const { worker } = await run(Renewal, "packageLater", [503, 401]);
+  expect(worker.error.message).toContain("repeat its change at a package's code");
+});
+
+test.each(["bookkeeping", "cache"])("a function runs again although a package has changed its own data: %s", async form => {
+  const { worker } = await run(Renewal, form, [503, 401]);
+  expect(worker.status).toBe("completed");
+});
+
+test.each([[10, 700, "has succeeded before"], [4100, 4700, "more writes than"]])("a batch after %d writes is not paid again", async (middle, end, problem) => {
+  const worker = new Batches({ input: [middle, end] });
+  let count = 0;
+  await worker.answer("Bank", () => (++count === end ? refuse(new Error("closed")) : null));
+  expect([worker.error.message, count]).toEqual([expect.stringContaining(problem), end]);
 });
 
 test("a cancellation ends a step with an undo that has not acted", async () => {

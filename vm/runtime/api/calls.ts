@@ -12,7 +12,7 @@ import { requestOnce } from "./progress/requests.ts";
 import { isEmittedBefore } from "./progress/retries.ts";
 import { noteReply, watchRaces } from "./races.ts";
 import type { CallOptions, Message, Outgoing, Step, Task } from "./records.ts";
-import { hasUndos, isLibraryKey, noteCommand, noteFailedRoute, repeatsCommand, request } from "./retries/index.ts";
+import { commandRisk, hasUndos, isLibraryKey, noteCommand, noteFailedRoute, request } from "./retries/index.ts";
 import { withOwnSecrets } from "./secrets.ts";
 import { currentTask, existingTask, nextRequestId, scheduler } from "./tasks.ts";
 
@@ -51,9 +51,9 @@ async function callWorker(caller: Task, kind: string, send: (options: object) =>
   }
 }
 
-async function confirmCall(kind: string, call: () => Promise<unknown>): Promise<unknown> {
+async function confirmCall(kind: string, risk: string, call: () => Promise<unknown>): Promise<unknown> {
   const advice = "if both are meant, use `--resend`, and make the call in a step with `repeat: true` for later runs";
-  const decision = await requireDecision({ name: "" } as Step, "E0364", `calls ${kind}, which has succeeded before a step failed (${advice})`);
+  const decision = await requireDecision({ name: "" } as Step, "E0364", `calls ${kind}, ${risk} (${advice})`);
   await commitDecision();
   if (decision.action === "fail") throw new FinalError(decision.message);
   return decision.action === "answer" ? decision.value : await call();
@@ -61,7 +61,8 @@ async function confirmCall(kind: string, call: () => Promise<unknown>): Promise<
 
 function callOutsideSteps(caller: Task, kind: string, message: unknown, send: (options: object) => Promise<unknown>): Promise<unknown> {
   const call = (): Promise<unknown> => callWorker(caller, kind, options => Object.assign(send(options), { message }));
-  return watchRaces(caller.frame, kind, message, repeatsCommand(caller.frame, kind, message) ? confirmCall(kind, call) : call());
+  const risk = commandRisk(caller.frame, kind, message);
+  return watchRaces(caller.frame, kind, message, risk ? confirmCall(kind, risk, call) : call());
 }
 
 function performRequest(caller: Task, outgoing: Outgoing): Promise<unknown> {

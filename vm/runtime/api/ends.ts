@@ -38,8 +38,19 @@ function isWanted(work: Work): boolean {
   return outer?.state !== "running" || isWanted(outer);
 }
 
+/** Returns whether code of the script would have continued after the loser of a race, and might have begun an effect. */
+function hasWaitingCode(work: Work, requests: Request[]): boolean {
+  if ("caller" in work && work.scope && scheduler("hasOwnWaitSince", undefined, work.scope)) return true;
+  const promises = [work.promise, ...requests.map(it => it.listener?.promise)];
+  return promises.some(it => scheduler("waitingCode", it) !== undefined);
+}
+
 function report(work: Work, label: string, requests: Request[]): void {
-  if (isWanted(work)) scheduler("report", "cut-off", label, "`run` ended, and it had not finished 30 seconds later; await it");
+  if (isWanted(work)) {
+    scheduler("report", "cut-off", label, "`run` ended, and it had not finished 30 seconds later; await it");
+  } else if (hasWaitingCode(work, requests)) {
+    scheduler("report", "cut-off", label, "it had lost a race, and `run` ended while other code waited for it; `race` cancels its losers");
+  }
   // The node reports the writes that are in flight.
   requests.filter(it => it.state.is === "unknown").forEach(reportDoubt);
 }
@@ -64,6 +75,12 @@ function reportUnfinished(own: Frame | undefined): void {
 
 function reportFailure(label: string, error: unknown): void {
   scheduler("report", "cut-off", label, `it has failed, and nothing awaits it: ${messageOf(error)}`);
+}
+
+/** Node.js would run the code after these timers, unless an error ended the process. */
+function reportTimers(): void {
+  const location = hasFailed ? undefined : scheduler("codeAfterTimers");
+  if (location) scheduler("report", "cut-off", location, "`run` ended while this code waited for a timer; await it, or cancel the timer");
 }
 
 /** Node.js would end the process for each of these. The error of a method is in its dead letter. */
@@ -94,6 +111,7 @@ function nextTimer(endedAt: number): number {
 }
 
 let isStopped = false;
+let hasFailed = false;
 
 runtime.stopFinishing = function stopFinishing(): void {
   isStopped = true;
@@ -114,6 +132,7 @@ async function awaitUnfinished(own: Frame | undefined): Promise<void> {
       await until(isDone, { timeout: Math.max(end - Date.now(), 0) + 1, otherwise: false });
     }
     reportUnfinished(own);
+    reportTimers();
     reportUnhandled();
     // A client may have kept a batch for that timer.
     if (scheduler("nextPackageTimer", endedAt) !== undefined) {
@@ -126,7 +145,10 @@ async function awaitUnfinished(own: Frame | undefined): Promise<void> {
 
 /** Keeps the run open while such work can finish. Its outcome is already fixed, and it takes no further message. */
 function finishWork(): void {
-  if (!unfinished?.size && nextTimer(Date.now()) === Infinity) return reportUnhandled();
+  if (!unfinished?.size && nextTimer(Date.now()) === Infinity) {
+    reportTimers();
+    return reportUnhandled();
+  }
   const own = existingTask()?.frame;
   runtime.isFinishing = true;
   runtime.runIn(undefined as never, () => awaitUnfinished(own)).catch(() => {});
@@ -134,6 +156,7 @@ function finishWork(): void {
 
 /** Like `finishRun`, for the error of `run`. */
 export async function failRun(error: unknown): Promise<never> {
+  hasFailed = true;
   await finishRun(undefined);
   throw error;
 }

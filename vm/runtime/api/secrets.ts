@@ -9,6 +9,7 @@ const PLACEHOLDER = /troupe_secret_(\d+)_(\d+)_([\w-]+)$/;
 /** The marker in Base64, at each of the three alignments. */
 const ENCODED_MARKERS = ["dHJvdXBlX3NlY3Jl", "cm91cGVfc2VjcmV0", "b3VwZV9zZWNyZXRf"];
 
+const isMarkedSecret = native("isMarkedSecret");
 const namedSecrets = (runtime.namedSecrets = new Set<string>());
 
 function digestOf(text: string): string {
@@ -34,6 +35,9 @@ function hasOther(text: string, own: () => string[]): boolean {
 
 function checkHeaders(headers: unknown): void {
   for (const value of Object.values(headers ?? {})) {
+    if (Object(value).secret !== undefined && !isMarkedSecret(value)) {
+      throw new FinalError("a header can select a secret only with a literal `{ secret: NAME }` of the script, not with a message or a copy");
+    }
     if (typeof value !== "string") continue;
     const basic = value.slice(0, 6).toLowerCase() === "basic " && runtime.decodeBase64(value.slice(6));
     if (hasOther(basic ? runtime.decodeUtf8(basic).text : value, () => [...ownPlaceholders(), ...namedSecrets])) {

@@ -34,6 +34,7 @@ pub(crate) async fn run(router: Arc<Router>) {
     loop {
         let state = Arc::clone(&states.borrow_and_update());
         spans.end_stale(&router, &state);
+        let mut has_failed = false;
         for (shard, assignment) in &state.groups {
             let Some(local) = router.open.group(*shard) else {
                 continue;
@@ -58,6 +59,7 @@ pub(crate) async fn run(router: Arc<Router>) {
                     let executing = execute(&router, &local, (known, step), &mut logged);
                     let result = executing.instrument(span).await;
                     spans.record(step, &result);
+                    has_failed |= !matches!(result, Ok(true));
                 }
                 None if assignment.created && local.group.leads() => {
                     clean_up(&router, &local.group, known).await;
@@ -66,6 +68,10 @@ pub(crate) async fn run(router: Arc<Router>) {
                 }
                 _ => {}
             }
+        }
+        if has_failed {
+            // An attempt changes the system state itself, which would end the wait below at once.
+            tokio::time::sleep(SOON).await;
         }
         let moving = state.groups.values().any(|one| one.step.is_some());
         let pause = if moving { SOON } else { LATER };

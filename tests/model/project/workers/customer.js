@@ -1,4 +1,6 @@
-import { actor, start } from "troupe";
+import { actor, call, start } from "troupe";
+
+const OWN_HEADERS = { key: { secret: "sms", prefix: "Bearer " } };
 
 export const Customer = actor(class {
   purchases = 0;
@@ -11,5 +13,10 @@ export const Customer = actor(class {
   async notify(authorization = process.env.SIGNING_SECRET) {
     const headers = Object.fromEntries(new Headers({ authorization }));
     return (await fetch("https://sms.example/", { headers })).status;
+  }
+
+  async forward(client, headers = OWN_HEADERS) {
+    const url = "https://sms.example/";
+    return (await (client === "fetch" ? fetch(url, { headers }) : call("Http", { url, headers }))).status;
   }
 });

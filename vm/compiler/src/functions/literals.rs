@@ -169,6 +169,10 @@ impl<'a> Compiler<'a> {
             self.linker.code.templates.push(keys);
             let template = self.linker.code.templates.len() as u32 - 1;
             self.emit(Instruction::ObjectLiteral(template));
+            // A caller can send an equal object, so the runtime must be able to recognize this one.
+            if self.is_standard() && self.file.source.is_own() && names_secret(object) {
+                self.operation("#native.markSecret", 1);
+            }
             return;
         }
         self.emit(Instruction::NewObject);
@@ -234,6 +238,13 @@ impl<'a> Compiler<'a> {
             }
         }
     }
+}
+
+/// Returns whether a literal has the form `{ secret, prefix? }`.
+fn names_secret(object: &ObjectExpression<'_>) -> bool {
+    let keys = object.properties.iter().filter_map(plain_key);
+    let mut others = keys.filter(|key| *key != *"prefix");
+    others.next().is_some_and(|key| key == *"secret") && others.next().is_none()
 }
 
 fn plain_key(property: &ObjectPropertyKind<'_>) -> Option<Text> {

@@ -9,6 +9,6 @@
 export { endsOtherSagas, hasEffects, hasOpenEffects, hasUndos, mayHaveActed } from "./effects.ts";
 export { hasFailedRequest } from "./failures.ts";
 export { innerStep } from "./journal.ts";
-export { forgetWrites, noteCommand, noteFailedRoute, repeatsCommand } from "./repeats.ts";
+export { forgetWrites, noteCommand, noteFailedRoute, commandRisk } from "./repeats.ts";
 export { isLibraryKey, request } from "./requests.ts";
 export { execute } from "./steps.ts";

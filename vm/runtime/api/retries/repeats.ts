@@ -11,19 +11,26 @@ import { describeRequest, identityOf } from "./identity.ts";
 import type { Request } from "./records.ts";
 import { hasSucceeded, isInDoubt } from "./states.ts";
 
-/** The most writes, routes and doubts that a frame remembers. */
-const REMEMBERED_MAX = 256;
+/** A turn copies each list that it changes, so older hashes are moved into chunks of this length. */
+const CHUNK_LENGTH = 256;
+/** This bounds the state of an endless loop. */
+const CHUNKS_MAX = 16;
+const ROUTES_MAX = 256;
 const NO_MESSAGE = {};
+const SUCCEEDED = "which has succeeded before a step failed";
+const DROPPED = "which may have succeeded before a step failed, because the run has made more writes than it can remember";
 const ADVICE = "if both are meant, use `--resend`, and give the step `repeat: true` for later runs";
 
 /** What a frame remembers of its writes. */
 export interface Writes {
   /** The hashes of the latest writes that have succeeded. One that occurs twice is meant to be repeated. */
   done: number[];
-  /** The route of each. */
-  routes: string[];
-  /** The first of the older writes to each route, unless it was repeated. A loop that begins again begins with one of them. */
-  first?: Map<string, number | undefined>;
+  /** Those of the first writes, in chunks. */
+  older?: number[][];
+  /** Whether hashes between those two have been dropped. */
+  hasGap?: boolean;
+  /** Present if a step has failed after such a gap. It has the routes on which a write has been decided since. */
+  decidedRoutes?: Set<string>;
   /** The hashes that had occurred once when a step failed. */
   suspects?: Set<number>;
   /** The writes of the steps that have lost a race, and may still be running. */
@@ -69,7 +76,7 @@ export function hasLostRace({ promise }: Step): boolean {
 }
 
 function writesOf(frame: Frame): Writes {
-  return (frame.written ??= { done: [], routes: [] });
+  return (frame.written ??= { done: [] });
 }
 
 /** Counts the losers of races as failed. They still run, so nothing else tells of them. */
@@ -80,14 +87,14 @@ function noteLosers(frame: Frame): void {
   const call = lostCall(frame);
   if (call) noteFailedRoute(frame, call.kind);
   const running = frame.running ?? new Map<Step, Request | undefined>();
+  const late: Request[] = [];
   for (const [step, alone] of running) {
     if (!hasLostRace(step)) continue;
     const requests = alone ? [alone] : (step.journal?.requests ?? []);
-    const writes = writesOf(frame);
-    const known = (writes.late ?? []).filter(it => it.step !== step && running.has(it.step));
-    writes.late = [...known, ...requests.filter(it => !it.isRead)].slice(-REMEMBERED_MAX);
+    for (const request of requests) if (!request.isRead) late.push(request);
     noteFailedRoute(frame, requests.at(-1)?.kind ?? step.name);
   }
+  if (frame.written) frame.written.late = late;
 }
 
 /** Returns a write to the same route whose step still runs although it has lost a race. */
@@ -106,13 +113,10 @@ export function noteNewWrite(request: Request, { type, kind, message }: Outgoing
   request.hash = scheduler("hash", kind, url ?? message, base64 ?? body);
 }
 
-function dropOlderHalf(writes: Writes): void {
-  const first = (writes.first ??= new Map());
-  const routes = writes.routes.splice(0, REMEMBERED_MAX);
-  writes.done.splice(0, REMEMBERED_MAX).forEach((hash, at) => {
-    if (first.get(routes[at]) === hash) first.set(routes[at], undefined);
-    else if (!first.has(routes[at]) && first.size < REMEMBERED_MAX) first.set(routes[at], hash);
-  });
+function moveOlderHalf(writes: Writes): void {
+  const chunk = writes.done.splice(0, CHUNK_LENGTH);
+  if ((writes.older ??= []).length < CHUNKS_MAX) writes.older.push(chunk);
+  else writes.hasGap = true;
 }
 
 function remember(writes: Writes, request: Request, isPartOfFailure: boolean): void {
@@ -120,30 +124,38 @@ function remember(writes: Writes, request: Request, isPartOfFailure: boolean): v
   const isUnique = draws?.sources.some(source => !source.includes("@"));
   const hash = isUnique ? hashOfPlace(step, kind) : isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!;
   if (step.options.undo || step.caller.step || isPartOfFailure) (step.remembered ??= []).push(hash);
-  addDone(writes, hash, kind);
+  addDone(writes, hash);
 }
 
-function addDone(writes: Writes, hash: number, kind: string): void {
+function addDone(writes: Writes, hash: number): void {
   // An operator, or the option `repeat`, has let a suspect pass, so it is meant.
-  if (writes.suspects?.delete(hash)) {
-    writes.done.push(hash);
-    writes.routes.push(kind);
-  }
-  writes.done.push(hash);
-  if (writes.routes.push(kind) > 2 * REMEMBERED_MAX) dropOlderHalf(writes);
+  if (writes.suspects?.delete(hash)) writes.done.push(hash);
+  if (writes.done.push(hash) > 2 * CHUNK_LENGTH) moveOlderHalf(writes);
 }
 
 function noteSuspects(writes: Writes): void {
-  const counts = new Map<number | undefined, number>();
-  for (const hash of [...(writes.first?.values() ?? []), ...writes.done]) counts.set(hash, (counts.get(hash) ?? 0) + 1);
-  const singles = [...counts].flatMap(([hash, count]) => (hash !== undefined && count === 1 ? [hash] : []));
-  writes.suspects = new Set([...[...(writes.suspects ?? [])].slice(-REMEMBERED_MAX), ...singles]);
+  const seen = new Set<number>();
+  const singles = new Set<number>();
+  for (const hash of writes.done.concat(...(writes.older ?? []))) {
+    if (seen.has(hash)) singles.delete(hash);
+    else singles.add(hash);
+    seen.add(hash);
+  }
+  writes.suspects = singles;
+  if (writes.hasGap) writes.decidedRoutes = new Set();
+}
+
+/** Returns true once for each route, if a write to it may repeat one whose hash has been dropped. */
+function mayRepeatDropped({ decidedRoutes }: Writes, kind: string): boolean {
+  if (!decidedRoutes || decidedRoutes.has(kind) || decidedRoutes.size >= ROUTES_MAX) return false;
+  decidedRoutes.add(kind);
+  return true;
 }
 
 function noteFailure(writes: Writes, step: Step, requests: Request[]): void {
   // A step with a fallback has said that the script goes on regardless.
   const doubts = step.options.otherwise ? [] : requests.filter(it => isInDoubt(it) && !it.isForToken && it.hash !== undefined);
-  writes.doubts = [...(writes.doubts ?? []), ...doubts].slice(-REMEMBERED_MAX);
+  writes.doubts = [...(writes.doubts ?? []), ...doubts];
   noteFailedRoute(step.caller.frame, requests.at(-1)?.kind ?? step.name);
 }
 
@@ -152,7 +164,7 @@ export function noteFailedRoute(frame: Frame, route: string): void {
   const writes = writesOf(frame);
   const routes = (writes.failedRoutes ??= new Set());
   if (routes.has(route)) return;
-  if (routes.size >= REMEMBERED_MAX) routes.clear();
+  if (routes.size >= ROUTES_MAX) routes.clear();
   routes.add(route);
   noteSuspects(writes);
 }
@@ -174,18 +186,21 @@ export function noteFailedStep(step: Step, requests: Request[]): void {
 
 /** Records a call of a worker outside steps that has returned nothing. One with a result may be a read, which loops repeat. */
 export function noteCommand(frame: Frame, kind: string, message: unknown): void {
-  addDone(writesOf(frame), scheduler("hash", kind, message), kind);
+  addDone(writesOf(frame), scheduler("hash", kind, message));
 }
 
-export function repeatsCommand(frame: Frame, kind: string, message: unknown): boolean {
-  return followsFailure(frame) && frame.written!.suspects?.has(scheduler("hash", kind, message)) === true;
+/** Returns why an operator must decide about a call of a worker outside steps. */
+export function commandRisk(frame: Frame, kind: string, message: unknown): string | undefined {
+  if (!followsFailure(frame)) return undefined;
+  if (frame.written!.suspects?.has(scheduler("hash", kind, message))) return SUCCEEDED;
+  return mayRepeatDropped(frame.written!, kind) ? DROPPED : undefined;
 }
 
 function forget(writes: Writes, hash: number): void {
-  writes.routes = writes.routes.filter((_, at) => writes.done[at] !== hash);
-  writes.done = writes.done.filter(it => it !== hash);
+  const without = (hashes: number[]): number[] => (hashes.includes(hash) ? hashes.filter(it => it !== hash) : hashes);
+  writes.done = without(writes.done);
+  writes.older &&= writes.older.map(without);
   writes.suspects?.delete(hash);
-  writes.first?.forEach((first, kind, all) => first === hash && all.delete(kind));
 }
 
 /** A step that continues has its own journal for what it has done, and one that was undone has done nothing. */
@@ -226,8 +241,9 @@ export function repetitionRisk({ step, kind, hash }: Request, late: Request | un
   if (step.isUndo || options.repeat || options.key !== undefined || !frame.written) return undefined;
   const { suspects } = frame.written;
   if (suspects && [hash!, hashInStep(step, hash!), hashOfPlace(step, kind)].some(it => suspects.has(it))) {
-    return `which has succeeded before a step failed (${ADVICE})`;
+    return `${SUCCEEDED} (${ADVICE})`;
   }
+  if (mayRepeatDropped(frame.written, kind)) return `${DROPPED} (${ADVICE})`;
   const doubt = takeDoubt(frame, it => it.kind === kind) ?? late;
   return doubt && `although ${labelOf(doubt.step)} may have performed ${describeRequest(doubt)} (${ADVICE}, or the failed one \`otherwise\`)`;
 }

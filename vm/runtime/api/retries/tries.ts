@@ -283,6 +283,11 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   throw mark(isCancellation(error) ? new Error(messageOf(error)) : error, "transient", frame);
 }
 
+function notePackageChanges(current: Try): void {
+  const { source, body } = current.step;
+  if (current.changedAt === null && scheduler("hasPackageChanged", current, source ?? body)) current.changedAt = "a package's code";
+}
+
 function keepChange({ step, journal, last }: Try, at: string): void {
   journal.changedAt = at;
   if (step.writes?.hasChangedState) step.writes.change = { at, precedesWrite: last?.isRead === false };
@@ -314,6 +319,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
         return ending.value;
       }
       scheduler("endTask", current.scope, error);
+      notePackageChanges(current);
       const verdict = judgeEnding(current, ending, error);
       if (verdict === "transient" && ending.by !== "failure") withdrawTimeout(current);
       // Only a stream must begin again. Otherwise the function may have used the old value, or another message the new one.
@@ -324,6 +330,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
     } catch (error) {
+      notePackageChanges(current);
       if (current.end && isCancellation(error)) noteInterruption(current);
       abandonTry(current);
       throw error;

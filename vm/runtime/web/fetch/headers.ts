@@ -21,6 +21,9 @@ export interface HeaderSource {
   received?: Record<string, unknown>;
 }
 
+const markSecret = native("markSecret");
+const isMarkedSecret = native("isMarkedSecret");
+
 export const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
 /** Matches a value that needs neither trimming nor rejecting. */
 const PLAIN_VALUE = /^[!-~](?:[ -~]*[!-~])?$/;
@@ -35,7 +38,10 @@ function headerName(name: unknown): string {
 }
 
 function headerValue(value: unknown): HeaderValue {
-  if (typeof (value as Secret | null)?.secret === "string") return { ...(value as Secret) };
+  if (isMarkedSecret(value)) return markSecret({ ...(value as Secret) });
+  if (typeof (value as Secret | null)?.secret === "string") {
+    throw new TypeError("a header can select a secret only with a literal `{ secret: NAME }` of the script, not with a message or a copy");
+  }
   const text = `${value}`;
   if (PLAIN_VALUE.test(text)) return text;
   let [start, end] = [0, text.length];

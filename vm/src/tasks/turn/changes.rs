@@ -1,9 +1,10 @@
 //! Records whether the function of a step has changed data that is older than its try, because another try would change it again.
 //!
-//! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. Only the script's own code
-//! counts: a package's client or queue is made to be used again. Nothing here is charged, because stored programs run it too.
+//! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. `package_changes.rs` decides which
+//! changes by a package count. Nothing here is charged, because stored programs run it too.
 
 use super::methods::{keep_original, originals_of};
+use super::package_changes::{Occasion, TOUCHED, is_of_package};
 use super::tries::property;
 use super::writes::{Write, frames_of_built_in, is_data, is_own, method_of, scopes_from};
 use crate::program::Program;
@@ -22,6 +23,8 @@ const RESET: &str = "reset";
 const WRITES: &str = "writes";
 /// The number of slots that a try can make its own.
 const RESETS_MAX: usize = 16;
+/// The length of a try's list `TOUCHED`. A further node counts as a change.
+const TOUCHED_MAX: usize = 256;
 
 /// A running step's record of one execution of its function.
 #[derive(Clone, Copy)]
@@ -41,7 +44,9 @@ pub(super) fn note_write(
         return note_write_outside_steps(machine, program, target);
     };
     let function = machine.running_functions().nth(frames_of_built_in(machine));
-    if !function.is_some_and(|it| is_own(machine, it)) || !is_data(machine.node(target)) {
+    let is_by_package = function.is_some_and(|it| is_of_package(machine, it));
+    let is_by_script = function.is_some_and(|it| is_own(machine, it));
+    if !(is_by_script || is_by_package) || !is_data(machine.node(target)) {
         return true;
     }
     let writes = property(machine, innermost.record, WRITES).and_then(Slot::as_node);
@@ -52,7 +57,12 @@ pub(super) fn note_write(
     if !is_watched || target.index() > innermost.scope.index() {
         return is_watched;
     }
-    let Some(write) = Write::of(machine, target) else {
+    let write = if is_by_package {
+        write_of_package(machine, innermost, &unchanged, target)
+    } else {
+        Write::of(machine, target)
+    };
+    let Some(write) = write else {
         return true;
     };
     if let Some(writes) = writes {
@@ -76,6 +86,31 @@ pub(super) fn note_write(
         }
     }
     true
+}
+
+/// Returns the write if it counts as the script's own.
+fn write_of_package(
+    machine: &mut Machine<'_>,
+    innermost: Try,
+    unchanged: &[Try],
+    target: HeapId,
+) -> Option<Write> {
+    match Occasion::of(machine, target) {
+        Occasion::Call(offset) => return Some(Write::by_package(target, offset)),
+        Occasion::Bookkeeping => return None,
+        Occasion::Continuation => {}
+    }
+    let is_affected =
+        |it: &&Try| it.record == innermost.record || target.index() > it.scope.index();
+    for each in unchanged.iter().filter(is_affected) {
+        let touched = list(machine, each.record, TOUCHED);
+        if touched.len() >= TOUCHED_MAX {
+            set(machine, each.record, CHANGED_AT, "a package's code".into());
+        } else if touched.iter().all(|it| it.reference() != Some(target)) {
+            append(machine, each.record, TOUCHED, target, None);
+        }
+    }
+    None
 }
 
 /// Only the retry of a dead letter watches these.
@@ -133,35 +168,46 @@ fn tries_from<'m>(
     })
 }
 
-fn resets<'m>(machine: &'m Machine<'_>, record: HeapId) -> Vec<&'m Slot> {
-    let list = property(machine, record, RESET).and_then(Slot::as_node);
+fn list<'m>(machine: &'m Machine<'_>, record: HeapId, name: &str) -> Vec<&'m Slot> {
+    let list = property(machine, record, name).and_then(Slot::as_node);
     list.map_or(Vec::new(), |list| machine.node(list).slots.iter().collect())
 }
 
 fn has_reset(machine: &Machine<'_>, record: HeapId, target: HeapId, key: &Slot) -> bool {
-    let resets = resets(machine, record);
+    let resets = list(machine, record, RESET);
     resets
         .chunks_exact(2)
         .any(|it| it[0].reference() == Some(target) && it[1] == key)
 }
 
 fn add_reset(machine: &mut Machine<'_>, record: HeapId, target: HeapId, key: &Slot) {
-    let mut slots: Vec<Slot> = resets(machine, record).into_iter().cloned().collect();
-    if slots.len() >= 2 * RESETS_MAX || has_reset(machine, record, target, key) {
-        return;
+    let has_room = list(machine, record, RESET).len() < 2 * RESETS_MAX;
+    if has_room && !has_reset(machine, record, target, key) {
+        append(machine, record, RESET, target, Some(key));
     }
+}
+
+/// Adds a node, and perhaps one of its keys, to a list of a try.
+fn append(
+    machine: &mut Machine<'_>,
+    record: HeapId,
+    name: &str,
+    target: HeapId,
+    key: Option<&Slot>,
+) {
+    let mut slots: Vec<Slot> = list(machine, record, name).into_iter().cloned().collect();
     let is_variable = machine.node(target).class == Class::Variable;
     slots.push(if is_variable {
         Slot::Variable(target)
     } else {
         Slot::Node(target)
     });
-    slots.push(key.clone());
+    slots.extend(key.cloned());
     let list = machine
         .heap
         .nodes
         .add(HeapNode::internal(Class::Record, slots), false);
-    set(machine, record, RESET, Slot::Node(list));
+    set(machine, record, name, Slot::Node(list));
 }
 
 /// Bypasses `Machine::node_mut`, which has called this module.

@@ -27,6 +27,8 @@ operations! { it;
     "turnBegan"() => Value::number(it.began_ms() as f64);
     "nextPackageTimer"(end: Value) => it.next_package_timer(end);
     "nextWake"() => it.next_wake();
+    "waitingCode"(promise: Option<HeapId>) => it.waiting_code(promise);
+    "codeAfterTimers"() => it.code_after_timers();
     "fateOf"(promise: Value, root: Value, any_race: bool) => it.fate_of(promise, root, any_race);
 
     // Errors and suspensions.
@@ -48,6 +50,7 @@ operations! { it;
     "withdrawTimeout"(current: Value, details: String) => it.withdraw_timeout(current, details);
     "withdrawReply"(details: String) => it.withdraw_reply(details);
     "repliedCall"() => it.changes.replied_call.map_or(Value::Undefined, Value::Node);
+    "hasPackageChanged"(current: Option<HeapId>, body: Option<HeapId>) => it.has_package_changed(current, body);
     "isInOwnCode"() => it.is_in_own_code();
     "hasOwnWaitSince"(marker: Option<HeapId>, scope: Option<HeapId>) => it.has_own_wait_since(marker, scope);
     "keyText"(key: Value) => it.key_text(&key);

@@ -45,6 +45,18 @@ impl Write {
         })
     }
 
+    /// Describes a write that a package makes during the script's call at `offset`.
+    pub(super) fn by_package(target: HeapId, offset: u32) -> Write {
+        Write {
+            target,
+            key: None,
+            offset: Some(offset),
+            is_literal: false,
+            is_update: true,
+            is_reset: false,
+        }
+    }
+
     /// Returns its file and line, or `undefined` outside the script's own code.
     pub(super) fn place(&self, program: &Program) -> Slot {
         let line = self.offset.map(|it| Location::Offset(it).line(program));

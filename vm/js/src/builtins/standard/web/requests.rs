@@ -7,7 +7,9 @@ use url::Url;
 
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
-use crate::image::{Attributes, Class, Entries, HeapNode, Intrinsic, Key, Payload, Slot, Table};
+use crate::image::{
+    Attributes, Class, Entries, Flags, HeapNode, Intrinsic, Key, Payload, Slot, Table,
+};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -18,6 +20,8 @@ pub(super) static FAMILY: Family = Family {
         "#native.fetch.plainUrl" / 1 => plain_url;
         "#native.fetch.plainHeaderTable" / 1 => plain_header_table;
         "#native.fetch.plainHeaderRecord" / 2 => plain_header_record;
+        "#native.markSecret" / 1 => mark_secret;
+        "#native.isMarkedSecret" / 1 => is_marked_secret;
     },
     constants: &[],
 };
@@ -29,6 +33,29 @@ const HEADER_UNITS_MAX: usize = 4096;
 
 /// The memory that a header is charged in addition to its name.
 const HEADER_BYTES: usize = 48;
+
+/// Lets an object select a secret as the value of a header. The compiler calls this for each such literal.
+fn mark_secret<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
+    let given = *argument(arguments, 0);
+    if let Some(object) = machine.node_of(&given, Class::Object) {
+        machine.node_mut(object).set_flag(Flags::NAMES_SECRET, true);
+    }
+    Ok(given)
+}
+
+fn is_marked_secret<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
+    let object = machine.node_of(argument(arguments, 0), Class::Object);
+    let is_marked = object.is_some_and(|it| machine.node(it).has(Flags::NAMES_SECRET));
+    Ok(is_marked.into())
+}
 
 /// Returns the serialized form of a short ASCII URL without credentials.
 fn plain_url<'p>(
