@@ -47,15 +47,18 @@ pub struct StreamRecord {
     pub epoch: ReaderEpoch,
     /// The latest floor of a batch, with its reader. A later reader has a lower floor if the stream was recreated.
     pub floor: Option<(ReaderEpoch, StreamMark)>,
+    /// When the stream of that floor was created, in Unix nanoseconds.
+    pub created_ns: u64,
     /// The messages above the floor that this shard has accepted, in ascending order.
     pub accepted: Vec<StreamMark>,
 }
 
 impl StreamRecord {
     /// Adopts a floor unless a later one is known, and removes the messages that it covers.
-    pub(crate) fn raise_floor(&mut self, epoch: ReaderEpoch, floor: StreamMark) {
+    pub(crate) fn raise_floor(&mut self, epoch: ReaderEpoch, floor: StreamMark, created_ns: u64) {
         if self.floor < Some((epoch, floor)) {
             self.floor = Some((epoch, floor));
+            self.created_ns = created_ns;
             self.accepted.retain(|mark| !floor.covers(*mark));
         }
     }

@@ -51,9 +51,21 @@ const TIMERS = {
   promise: () => void remind(new Promise(resolve => setTimeout(resolve, 5000))),
   until: () => void remind(until(() => false, { timeout: "1d", otherwise: false })),
   reminder: () => Promise.race([get("fast"), remind(delay(5000))]),
+  bound: () => void setTimeout(post.bind(null, "remind"), 5000),
+  finally: () => void sleep("5s").finally(() => post("unlock")),
+  alert: () => Promise.race([get("fast"), new Promise((_, reject) => setTimeout(() => post("alert").then(reject), 5000))]),
+  flag() {
+    let isDue = false;
+    setTimeout(() => (isDue = true), 5000);
+    void remind(until(() => isDue));
+  },
 
   throwing: () => Promise.race([get("fast"), expire()]),
   rejecting: () => Promise.race([get("fast"), new Promise((_, reject) => setTimeout(() => reject(new Error("too late")), 5000))]),
+  wrapping: () => new Promise((resolve, reject) => {
+    setTimeout(() => reject(new FinalError(`too late at ${new Date().toISOString()}`)), 5000);
+    get("fast").then(resolve, reject);
+  }),
   returning: () => Promise.race([get("fast"), sleep("1h").then(() => "too late")]),
   signal: () => get("fast", { signal: AbortSignal.timeout(5000) }),
   aborting() {
@@ -70,15 +82,15 @@ export const Idle = workflow(async form => {
 });
 
 const RACES = {
-  mirrors: () => Promise.any([fetch("https://bank.example/slow"), get("fast")]),
+  mirrors: () => Promise.any([get("slow"), get("fast")]),
   readThenWrite: () => Promise.any([remind(fetch("https://bank.example/slow")), get("fast")]),
   lateReadThenWrite: () => Promise.race([step("both", () => remind(get("slow"))), sleep(100)]),
   steps: () => Promise.race([step("slow", () => get("slow")), step("fast", () => get("fast"))]),
   child: () => Promise.race([spawn(Receipt, "1d"), get("fast")]),
   cancelling: () => race([() => spawn(Receipt, "1d"), () => get("fast")]),
-  deadline: () => Promise.race([step("charge", () => fetch("https://bank.example/slow", { method: "POST" })), sleep(500)]),
+  deadline: () => Promise.race([step("charge", () => post("slow")), sleep(500)]),
   pool: () => Promise.race([step("mail", () => post("slow")), get("fast")]),
-  bare: () => Promise.race([fetch("https://bank.example/slow", { method: "POST" }), sleep(500)]),
+  bare: () => Promise.race([post("slow"), sleep(500)]),
 };
 
 export const Race = workflow(async form => {

@@ -78,7 +78,8 @@ test("only a literal of the script selects a secret", async () => {
   const { remote } = shop.get("Customer", "ann");
   for (const client of ["fetch", "call"]) {
     expect(await remote.forward(client)).toBe(200);
-    await expect(remote.forward(client, { key: { secret: "sms" } })).rejects.toThrow("only with a literal");
+    await expect(remote.forward(client, { key: { secret: "sms" } })).rejects.toThrow("unchanged literal");
+    await expect(remote.merge(client, { secret: "admin" })).rejects.toThrow("unchanged literal");
   }
 });
 

@@ -52,9 +52,8 @@ export const Renewal = workflow(class {
       iterator: () => this.items.next(),
       packageFunction: () => add(this.totals, "eur", 5),
       packageObject: () => this.queue.take(),
-      moduleData() {
-        add(TOTALS, "eur", 5);
-      },
+      moduleData: () => add(TOTALS, "eur", 5),
+      objectLater: () => Promise.resolve().then(this.queue.take.bind(this.queue)),
       packageLater: () => addLater(this.totals, "eur", 5),
       bookkeeping: () => this.client.ping(),
       cache: () => parse("1"),
@@ -75,6 +74,7 @@ export const Batches = workflow(async ([middle, end]) => {
   const pay = async (from, to) => {
     for (let id = from; id < to; id++) await service("Bank").pay(id);
   };
+  await service("Bank").pay("first").catch(() => {});
   await pay(0, middle);
   await pay(middle, end).catch(() => pay(middle, end));
 });

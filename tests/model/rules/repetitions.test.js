@@ -21,8 +21,8 @@ test.each(CHANGES)("a function does not run again after this change: %s", async 
   expect(worker.error.message).toContain("repeat its change at rules/repetitions.js");
 });
 
-test("a function does not run again if a package has changed the script's data after a wait", async () => {
-  const { worker } = await run(Renewal, "packageLater", [503, 401]);
+test.each(["packageLater", "objectLater"])("a function does not run again after a package's late change: %s", async form => {
+  const { worker } = await run(Renewal, form, [503, 401]);
   expect(worker.error.message).toContain("repeat its change at a package's code");
 });
 
@@ -31,11 +31,15 @@ test.each(["bookkeeping", "cache"])("a function runs again although a package ha
   expect(worker.status).toBe("completed");
 });
 
-test.each([[10, 700, "has succeeded before"], [4100, 4700, "more writes than"]])("a batch after %d writes is not paid again", async (middle, end, problem) => {
+test.each([
+  { middle: 10, end: 700, refused: [701], problem: "has succeeded before" },
+  { middle: 10, end: 20, refused: [1, 21], problem: "has succeeded before" },
+  { middle: 4100, end: 4700, refused: [4701], problem: "more writes than" },
+])("a batch that ends at $end is not paid again", async ({ middle, end, refused, problem }) => {
   const worker = new Batches({ input: [middle, end] });
   let count = 0;
-  await worker.answer("Bank", () => (++count === end ? refuse(new Error("closed")) : null));
-  expect([worker.error.message, count]).toEqual([expect.stringContaining(problem), end]);
+  await worker.answer("Bank", () => (refused.includes(++count) ? refuse(new Error("closed")) : null));
+  expect([worker.error.message, count]).toEqual([expect.stringContaining(problem), end + 1]);
 });
 
 test("a cancellation ends a step with an undo that has not acted", async () => {

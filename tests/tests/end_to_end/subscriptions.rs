@@ -188,6 +188,11 @@ fn start_with_stream(retention: &str) -> (Cluster, NatsClient) {
 fn start_with_three_orders(retention: &str) -> (Cluster, NatsClient) {
     let (cluster, mut client) = start_with_stream(retention);
     cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
+    // A stream with interest retention keeps no message before it has a consumer.
+    until("the consumer", TIMEOUT, || {
+        let all = jetstream(&mut client, "CONSUMER.LIST.ORDERS", &json!({}));
+        (all["total"] == 1).then_some(())
+    });
     order(&mut client, &[1, 2, 3]);
     await_orders(&cluster.any().http(), &[1, 2, 3]);
     (cluster, client)
@@ -343,6 +348,51 @@ fn a_subscription_that_returns_with_another_key_keeps_its_position() {
             .then_some(())
     });
     assert_eq!(received(&node, "unknown"), [9, 11]);
+}
+
+#[test]
+fn a_removed_subscription_misses_no_message_silently() {
+    for (retention, expected) in [
+        ("interest", &[1, 2, 3, 4, 5, 6][..]),
+        ("limits", &[1, 2, 3, 6]),
+    ] {
+        let (cluster, mut client) = start_with_three_orders(retention);
+        let node = cluster.any().http();
+        cluster.deploy(&[("orders.js", &listener("unused"))]);
+        await_listener(&mut client, &node, "unused");
+        order(&mut client, &[4, 5]);
+        if retention == "limits" {
+            until("the stream to have the orders", TIMEOUT, || {
+                let info = jetstream(&mut client, "STREAM.INFO.ORDERS", &Value::Null);
+                (info["state"]["last_seq"] == 5).then_some(())
+            });
+            jetstream(&mut client, "STREAM.PURGE.ORDERS", &Value::Null);
+        }
+        order(&mut client, &[6]);
+        cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
+        await_orders(&node, expected);
+        let missed = format!("troupe_subscription_missed_total {}\n", 6 - expected.len());
+        assert!(node.get("/metrics").text.contains(&missed), "{retention}");
+    }
+}
+
+#[test]
+fn a_message_without_a_reply_subject_waits_for_the_instance_of_a_name() {
+    let (cluster, mut client) = start_with_three_orders("limits");
+    let node = cluster.any().http();
+    node.post(&format!("{ANN}/pause"), &json!({})).expect(200);
+    let subject = format!("troupe.{}.default.worker.Orders", cluster.name);
+    for number in 4..=20 {
+        let order = json!({ "customer": "ann", "number": number }).to_string();
+        client.publish(&subject, None, &order);
+        // Messages that arrive together would all find the mailbox empty.
+        let probe = client.request(&subject, r#"{"customer":"bob"}"#, TIMEOUT);
+        assert!(probe.is_some());
+    }
+    node.post(&format!("{ANN}/resume"), &json!({})).expect(200);
+    until("all orders", TIMEOUT, || {
+        (received(&node, "ann").len() == 20).then_some(())
+    });
 }
 
 #[test]

@@ -38,9 +38,8 @@ function isWanted(work: Work): boolean {
   return outer?.state !== "running" || isWanted(outer);
 }
 
-/** Returns whether code of the script would have continued after the loser of a race, and might have begun an effect. */
+/** Returns whether the code that would have continued after the loser of a race may have an effect. */
 function hasWaitingCode(work: Work, requests: Request[]): boolean {
-  if ("caller" in work && work.scope && scheduler("hasOwnWaitSince", undefined, work.scope)) return true;
   const promises = [work.promise, ...requests.map(it => it.listener?.promise)];
   return promises.some(it => scheduler("waitingCode", it) !== undefined);
 }
@@ -77,8 +76,9 @@ function reportFailure(label: string, error: unknown): void {
   scheduler("report", "cut-off", label, `it has failed, and nothing awaits it: ${messageOf(error)}`);
 }
 
-/** Node.js would run the code after these timers, unless an error ended the process. */
+/** Node.js would run the code after these timers, unless an error ended the process. The report of a step covers its waits. */
 function reportTimers(): void {
+  if (unfinished?.size && [...unfinished].some(isWanted)) return;
   const location = hasFailed ? undefined : scheduler("codeAfterTimers");
   if (location) scheduler("report", "cut-off", location, "`run` ended while this code waited for a timer; await it, or cancel the timer");
 }

@@ -55,10 +55,10 @@ interface Scheduler {
   (operation: "unhandledErrors"): unknown[];
   /** Returns whether a function of the script's own code is on the stack. */
   (operation: "isInOwnCode"): boolean;
-  /** Returns whether a package, after a wait of its own, has changed the script's older data during a try of `body`. */
-  (operation: "hasPackageChanged", current: object, body: unknown): boolean;
+  /** Returns the location of a change that a package has made to the script's older data during a try of `body`. */
+  (operation: "packageChange", current: object, body: unknown): string | undefined;
   /** Returns whether such a function in a scope awaits a promise that is younger than `marker`. */
-  (operation: "hasOwnWaitSince", marker: object | undefined, scope: Scope | undefined): boolean;
+  (operation: "hasOwnWaitSince", marker: object, scope: Scope | undefined): boolean;
   /** Returns whether an error of the running async call is certain to reject a promise, or else the result of the run. */
   (operation: "isUncaught", until: unknown): boolean;
   /** Returns whether the running method or child was called with the option `hasUndos`, or by one that was. */
@@ -85,9 +85,9 @@ interface Scheduler {
   (operation: "nextWake"): number | undefined;
   /** Returns when the next timer of a package is due. An interval counts until one period after the end of `run`. */
   (operation: "nextPackageTimer", end: number): number | undefined;
-  /** Returns the location of a call that the script would make once a promise has settled. */
+  /** Returns the location of code that waits for a promise, if it may have an effect. */
   (operation: "waitingCode", promise: Promise<unknown> | undefined): string | undefined;
-  /** Does the same for the timers and timed waits outside running steps and methods. */
+  /** Does the same for the timers and timed waits outside methods. */
   (operation: "codeAfterTimers"): string | undefined;
   /** Returns whether the result of a promise reaches `root`, or the run if there is none, or has lost a race against a timer. */
   (operation: "fateOf", promise: Promise<unknown>, root: unknown): "awaited" | "timed out" | "unknown";

@@ -36,7 +36,7 @@ function hasOther(text: string, own: () => string[]): boolean {
 function checkHeaders(headers: unknown): void {
   for (const value of Object.values(headers ?? {})) {
     if (Object(value).secret !== undefined && !isMarkedSecret(value)) {
-      throw new FinalError("a header can select a secret only with a literal `{ secret: NAME }` of the script, not with a message or a copy");
+      throw new FinalError("a header can select a secret only with an unchanged literal `{ secret: NAME }` of the script, not with a message or a copy");
     }
     if (typeof value !== "string") continue;
     const basic = value.slice(0, 6).toLowerCase() === "basic " && runtime.decodeBase64(value.slice(6));

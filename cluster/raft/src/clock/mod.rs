@@ -31,6 +31,11 @@ pub const CLOCK_WRONG: &str = "E-clock-wrong";
 /// How long the range of trusted clock values is cached, so that a timestamp need not scan all peers' clocks.
 const BOUNDS_TTL: Nanos = 50_000_000;
 
+/// A starting node whose clock is further ahead of its log than this waits for all members, one of which may still be running.
+const DOWNTIME_DOUBTED: Nanos = 3_600_000_000_000;
+/// How long it waits for them.
+const MEMBERS_WAIT: Nanos = 15_000_000_000;
+
 /// The range around the cluster's median clock within which the local wall clock is trusted.
 #[derive(Debug, Clone, Copy)]
 struct Bounds {
@@ -45,6 +50,7 @@ pub struct NodeTime {
     clock: Arc<dyn Clock>,
     local: NodeId,
     silent_after: Nanos,
+    started: Nanos,
     steady: Mutex<SteadyClock>,
     peers: Mutex<PeerClocks>,
     standings: Mutex<BTreeMap<NodeId, ClockStanding>>,
@@ -78,6 +84,7 @@ impl NodeTime {
             ))),
             standings: Mutex::default(),
             latest_ms: AtomicU64::new(0),
+            started: clock.monotonic_nanos(),
             clock,
             local,
             silent_after: silent_after.as_nanos() as Nanos,
@@ -99,6 +106,19 @@ impl NodeTime {
     pub(crate) fn use_test_clock(&self, clock: Arc<TestClock>) {
         // Only node startup calls this, once.
         let _ = self.test_clock.set(clock);
+    }
+
+    /// Waits until this node knows the cluster's time, but no longer than it waits for the members' clocks.
+    pub(crate) async fn known(&self) {
+        loop {
+            let monotonic = self.clock.monotonic_nanos();
+            if self.compute(monotonic).trusted.is_some()
+                || monotonic.saturating_sub(self.started) >= MEMBERS_WAIT
+            {
+                return;
+            }
+            tokio::time::sleep(std::time::Duration::from_nanos(BOUNDS_TTL)).await;
+        }
     }
 
     /// Returns whether the local clock is skewed beyond the limit.
@@ -271,7 +291,18 @@ impl NodeTime {
             steady.observe_confirmations(state.clock_confirmations, machine);
         }
         let own = steady.follow(machine);
-        let known = steady.median(count, &others);
+        let latest = self
+            .latest_ms
+            .load(Ordering::Relaxed)
+            .saturating_mul(1_000_000);
+        let awaits_members = !steady.is_settled()
+            && others.len() + 1 < count
+            && latest > 0
+            && wall(own, monotonic).saturating_sub(latest) > DOWNTIME_DOUBTED
+            && monotonic.saturating_sub(self.started) < MEMBERS_WAIT;
+        let known = (!awaits_members)
+            .then(|| steady.median(count, &others))
+            .flatten();
         drop(steady);
         let median = known.unwrap_or(own);
         let most = Offset::from(ahead_max_ms) * 1_000_000;

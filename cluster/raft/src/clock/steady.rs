@@ -49,6 +49,10 @@ impl SteadyClock {
         }
     }
 
+    pub(super) const fn is_settled(&self) -> bool {
+        self.is_settled
+    }
+
     /// Returns the steady offset, given the offset of the machine's clock.
     pub(super) fn follow(&mut self, machine: Offset) -> Offset {
         if agree(machine, self.offset) {

@@ -17,6 +17,8 @@ pub(crate) struct Standing {
 pub(crate) struct Flushes {
     pub(crate) own: FlushMark,
     pub(crate) remembered: Vec<Remembered>,
+    /// The processes whose marks the sender has compared with its log.
+    pub(crate) compared: Vec<u64>,
 }
 
 /// A point in the history of a node's log. It decreases only if the disk is rolled back.

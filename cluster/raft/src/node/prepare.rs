@@ -126,14 +126,14 @@ async fn connect(
     let (disk, stores) = (Arc::clone(&ports.identity_disk), Arc::clone(&ports.stores));
     let repairs =
         Arc::new(Repairs::open(Arc::clone(&disk), stores, local).map_err(IdentityError::Io)?);
-    let marks = FlushMarks::open(disk, log.clone(), Arc::clone(&repairs), local, own.number);
+    let marks = FlushMarks::open(disk, log.clone(), Arc::clone(&repairs), local, own.number).await;
     Ok(Network::new(
         endpoint,
         timing,
         spool_disk,
         Arc::new(payloads),
         repairs,
-        Arc::new(marks),
+        marks,
     ))
 }
 

@@ -127,6 +127,8 @@ async fn participate(
         progress: &config.startup.progress,
     };
     joining.finish().await?;
+    // Until then, a shard would continue from the time at which it stopped.
+    router.board.time().known().await;
     // The replicas need no incarnation, and their groups may lack a quorum without them.
     parts.replicas.reconcile().await;
     if !incarnation::begin(router, identity_store).await? {

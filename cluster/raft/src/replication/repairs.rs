@@ -31,6 +31,9 @@ use restores::Restores;
 /// The error code for a replica that has lost acknowledged entries.
 pub(super) const LOG_REVERTED: &str = "E-log-reverted";
 
+pub(super) const FORKED: &str =
+    "this replica has acknowledged writes that its leader has lost, and refuses to overwrite them";
+
 const FILE: &str = "repairs";
 const KIND: &str = "replica";
 /// How long a finished repair is still reported. Most take less than a second and would otherwise go unnoticed.
@@ -75,6 +78,8 @@ struct State {
     /// Groups whose state is older than the start of their log.
     stale: BTreeMap<GroupId, String>,
     open_errors: BTreeMap<GroupId, String>,
+    /// The replicas that have applied entries which their leader lacks.
+    forked: BTreeMap<GroupId, ReplicaAddress>,
     restores: Restores,
     reversions: u64,
     rebuilds: u64,
@@ -261,6 +266,9 @@ impl Repairs {
         let mut state = self.state.lock();
         state.stale.remove(&group);
         state.open_errors.remove(&group);
+        state
+            .forked
+            .retain(|of, it| *of != group || Some(*it) == kept);
         let known = state.running.get(&group);
         if known.is_none_or(|known| Some(known.replica) == kept) {
             return;
@@ -277,6 +285,17 @@ impl Repairs {
     /// Records that the state of a group is older than the start of its log.
     pub(crate) fn note_stale(&self, group: GroupId, reason: String) {
         self.state.lock().stale.insert(group, reason);
+    }
+
+    /// Records that a leader has other entries than those that the replica has applied. It may hold their only copy.
+    pub(super) fn note_fork(&self, replica: ReplicaAddress) {
+        let group = replica.group();
+        self.state.lock().forked.insert(group, replica);
+        tracing::error!(code = LOG_REVERTED, group = group_name(group), "{FORKED}");
+    }
+
+    pub(super) fn has_forked(&self, replica: ReplicaAddress) -> bool {
+        self.state.lock().forked.get(&replica.group()) == Some(&replica)
     }
 
     /// Records the error of a group that failed to open.
@@ -316,6 +335,10 @@ impl Repairs {
         };
         if let Some(cause) = damage {
             return Some(Problem::error(KIND, text("is damaged", &cause)));
+        }
+        if state.forked.contains_key(&group) {
+            let cause = format!("{LOG_REVERTED}: {FORKED}");
+            return Some(Problem::error(KIND, text("has stopped", &cause)));
         }
         if let Some(cause) = state.open_errors.get(&group) {
             return Some(Problem::error(KIND, text("cannot be opened", cause)));

@@ -13,11 +13,11 @@ use super::eager::{PendingFuture, poll_once};
 use super::messages::{
     ReplicaAddress, Request, Response, WireChunk, WireVoteRequest, WireVoteResponse,
 };
-use super::repairs::Confirmation;
+use super::repairs::{Confirmation, FORKED};
 use super::{Member, Network};
 use crate::rpc::{encoding, subscribe_with_retry};
 use crate::state_machine::host::{Host, Raft};
-use crate::types::{Config, Reference};
+use crate::types::{Config, LogId, Reference};
 
 /// The maximum number of messages taken from a subscription at a time.
 const BATCH: usize = 256;
@@ -145,6 +145,9 @@ async fn handle(
     request: Request,
 ) -> Response {
     let Member { raft, host, .. } = &member;
+    if network.repairs.has_forked(group) {
+        return Response::Failed(FORKED.to_owned());
+    }
     match request {
         Request::Append(append) => {
             member.renew_lease(append.vote());
@@ -255,6 +258,14 @@ async fn append_entries(
     host: &Host,
     request: AppendEntriesRequest<Config>,
 ) -> Response {
+    // Raft assumes that this cannot happen, and would skip those entries. A majority with a restored disk can cause it.
+    let applied = host.last_applied();
+    let offered = request.entries.iter().map(|entry| entry.log_id);
+    let replaces = |id: LogId| applied.is_some_and(|last| id.index() <= last.index() && id > last);
+    if offered.chain(request.prev_log_id).any(replaces) {
+        network.repairs.note_fork(replica);
+        return Response::Failed(FORKED.to_owned());
+    }
     let references = request.entries.iter().filter_map(Reference::of_entry);
     let Some(_claims) = network.payloads.store.claim(references) else {
         return Response::Failed(

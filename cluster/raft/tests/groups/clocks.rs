@@ -246,3 +246,27 @@ async fn a_step_of_all_clocks_counts_only_once_an_operator_confirms_it() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn two_nodes_that_restart_with_wrong_clocks_wait_for_the_running_one() {
+    let (mut nodes, clocks, mut machines) = three([0, 0, 0]).await;
+    let worker = &workers()[0];
+    delay(&nodes[0], 100, worker, 600_000).await;
+    let (running, restarted) = machines.split_first_mut().unwrap();
+    for (machine, clock) in restarted.iter_mut().zip(&clocks[1..]) {
+        machine.crash(nodes.remove(1), 1);
+        clock.set_ahead(24 * HOUR_MS);
+        machine.reconnect();
+    }
+    running.disconnect();
+    let start =
+        |label: u64| restarted[label as usize - 2].start(quick(label, Discovery::Expect(3)));
+    let stall = async {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        running.reconnect();
+    };
+    let (second, third, ()) = tokio::join!(start(2), start(3), stall);
+    let (second, _third) = (second.unwrap(), third.unwrap());
+    fires_in_time(&second, 101, &beside(worker, 0), 400).await;
+    assert!(!fired(&second, worker).await);
+}

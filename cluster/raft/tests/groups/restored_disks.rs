@@ -121,3 +121,31 @@ async fn a_founder_that_returns_to_the_time_when_it_was_alone_does_not_lead_alon
     nodes.extend([founder, third]);
     await_entries(&nodes, acknowledged).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_witness_that_returns_after_a_further_restart_keeps_its_writes_and_reveals_the_loss() {
+    let mut machines = machines(&MemoryNetwork::default(), 3);
+    let mut nodes = start_with(&machines, settings).await;
+    write_many(&nodes[0], 0..3).await;
+    machines[2].crash(nodes.remove(2), 1);
+    write_many(&nodes[0], 3..4).await;
+    let mut restored = snapshot(&machines[1]);
+    write_many(&nodes[0], 4..24).await;
+    machines[1].crash(nodes.remove(1), 1);
+    machines[0].crash(nodes.remove(0), 1);
+
+    let mut nodes = join_all([start(&restored), start(&machines[2])]).await;
+    write_many(&nodes[0], 100..200).await;
+    restored.crash(nodes.remove(0), 1);
+    let second = start(&restored).await;
+    write_many(&second, 200..201).await;
+    // The witness cannot follow its leaders, so it may never become ready.
+    let witness = async {
+        let _running = start(&machines[0]).await;
+        std::future::pending::<()>().await;
+    };
+    tokio::select! {
+        () = witness => {}
+        () = eventually("the loss is reported", || async { reports_loss(&second) }) => {}
+    }
+}

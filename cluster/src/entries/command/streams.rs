@@ -26,6 +26,8 @@ pub struct StreamBatch {
     pub program: ProgramId,
     /// The message up to which the shards have accepted the whole stream.
     pub floor: StreamMark,
+    /// When the stream was created, in Unix nanoseconds.
+    pub created_ns: u64,
     /// The messages.
     pub messages: Vec<StreamMessage>,
 }

@@ -37,7 +37,7 @@ pub(crate) fn accept(shard: &mut Shard, batch: &StreamBatch) -> Result<Outcome, 
     let mut record = before.clone();
     // A recovery can have lost the `OpenStream`.
     record.epoch = reader.epoch;
-    record.raise_floor(reader.epoch, batch.floor);
+    record.raise_floor(reader.epoch, batch.floor, batch.created_ns);
     let budget = &mut workers.routing.records.budget;
     budget.slice = (budget.share).map(|share| share.saturating_mul(STREAM_BATCH_SHARES));
     let (mut count, mut obstacle) = (0, None);
@@ -101,6 +101,10 @@ fn find_obstacle(
     let overload = routing.busy().or_else(|| routing.worker_busy(to));
     if let Some(rejection) = overload.or_else(|| routing.over_quota(to)) {
         return Ok(Some(rejection));
+    }
+    if let Some(count) = routing.records.excess_dead_letters()? {
+        let reason = format!("its shard has {count} dead letters; retry or drop them");
+        return Ok(Some(busy(reason)));
     }
     let queued = routing.queued_for(to);
     if queued >= STREAM_QUEUE_JOBS_MAX {

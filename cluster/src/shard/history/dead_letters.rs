@@ -50,6 +50,18 @@ impl Records {
         }
     }
 
+    /// Returns the number of dead letters if further ones may soon evict the oldest. Accepted messages can still fail, so a
+    /// quarter of the limit is left for them.
+    pub(crate) fn excess_dead_letters(&self) -> Result<Option<u64>, ShardError> {
+        let most = self.limits.dead_letters - self.limits.dead_letters / 4;
+        let numbers = self.meta.dead_letters.len();
+        if numbers < most {
+            return Ok(None);
+        }
+        let count = numbers.saturating_sub(self.dead_letter_gaps()?);
+        Ok((count >= most).then_some(count))
+    }
+
     fn dead_letter_gaps(&self) -> Result<u64, ShardError> {
         match self.store.get(&keys::DEAD_LETTER_GAPS)? {
             Some(bytes) => Ok(decode(&keys::DEAD_LETTER_GAPS, &bytes)?),

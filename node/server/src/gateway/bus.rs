@@ -57,15 +57,18 @@ async fn deliver(gateway: &Gateway, message: &BusMessage, held_bytes: &Semaphore
     let deadline = Instant::now() + HOLD_TIME;
     let bytes = u32::try_from(message.payload.len() + HELD_BYTES_MIN).unwrap_or(u32::MAX);
     let mut permit = None;
-    while let Err(error) = admit(gateway, message).await {
+    let mut may_wait = true;
+    while let Err(error) = admit(gateway, message, may_wait).await {
         let problem = error.problem();
         let is_overload = [codes::BUSY, codes::DISK_BEHIND].contains(&problem.code.as_str());
-        if is_overload && permit.is_none() {
-            permit = held_bytes.try_acquire_many(bytes).ok();
-        }
-        if !is_overload || permit.is_none() || Instant::now() > deadline {
+        if !is_overload || !may_wait {
             tracing::warn!(subject = %message.subject, code = problem.code, "a message without a reply subject has failed");
             return;
+        }
+        permit = permit.or_else(|| held_bytes.try_acquire_many(bytes).ok());
+        may_wait = permit.is_some() && Instant::now() < deadline;
+        if !may_wait {
+            continue;
         }
         let delay_ms = error.retry_after_ms().unwrap_or(0).max(100);
         tokio::time::sleep(Duration::from_millis(delay_ms)).await;
@@ -81,7 +84,7 @@ async fn respond(gateway: &Gateway, message: &BusMessage, reply: &Subject) {
         tracing::warn!(target: "audit", subject = %message.subject, %reply, "audit: refused, because the reply subject belongs to the cluster");
         return;
     }
-    let (status, body) = match admit(gateway, message).await {
+    let (status, body) = match admit(gateway, message, true).await {
         Ok(response) => response,
         Err(error) => {
             let problem = error.problem();
@@ -97,9 +100,11 @@ async fn respond(gateway: &Gateway, message: &BusMessage, reply: &Subject) {
     let _ = gateway.bus.respond(message, headers, payload).await;
 }
 
+/// With `may_wait`, a message to a bare name is rejected while its instance is busy.
 async fn admit(
     gateway: &Gateway,
     message: &BusMessage,
+    may_wait: bool,
 ) -> Result<(u16, serde_json::Value), GatewayError> {
     let to = target(gateway, message)?;
     let body = gateway.read_message_to(&to, &message.payload).await?;
@@ -125,9 +130,10 @@ async fn admit(
         from_subscription: false,
         delivery,
     };
-    let mut admitted = match message.reply {
-        Some(_) => gateway.send(&call).await?,
-        None => gateway.send_unchecked(&call).await?,
+    let mut admitted = if may_wait {
+        gateway.send(&call).await?
+    } else {
+        gateway.send_unchecked(&call).await?
     };
     if waits && let Some(replied) = gateway.wait_for_reply(&mut admitted).await? {
         let value = replied.value(&admitted)?;

@@ -74,8 +74,15 @@ impl Gateway {
         cut: u64,
         command: Command,
     ) -> Result<Outcome, GatewayError> {
+        // A retry, or a former leader, would put the message of a subject behind later ones. A subject delivers at most once.
+        let is_from_subject =
+            matches!(&command, Command::BusMessage(it) if it.gateway.idempotency.is_none());
         let commands = cluster::cut::marked(cut, command);
-        let submitted = self.groups.submit(shard, commands, HANDOVER_DEADLINE).await;
+        let submitted = if is_from_subject {
+            self.groups.propose(shard, commands).await
+        } else {
+            self.groups.submit(shard, commands, HANDOVER_DEADLINE).await
+        };
         let context = || format!("shard {shard} did not accept the request");
         let outcomes = submitted.map_err(|error| refusal(error, &context()));
         Ok(outcomes?.pop().expect("each command has an outcome"))

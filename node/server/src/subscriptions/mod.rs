@@ -21,7 +21,7 @@ use crate::outgoing::EgressPolicy;
 pub use status::{FailingSubscription, Subscriptions};
 
 /// How often a node checks which subscriptions it should run. Bounds how long one is unserved after an election.
-const RECONCILE_EVERY: Duration = Duration::from_millis(500);
+const RECONCILE_EVERY: Duration = Duration::from_millis(100);
 
 /// Spawns a task that runs each worker's subscription while this node leads the shard that is chosen for it.
 #[must_use]
@@ -34,9 +34,13 @@ pub fn serve_subscriptions(
     tokio::spawn(async move {
         let mut system = gateway.groups().system();
         let mut running: BTreeMap<Address, Running> = BTreeMap::new();
+        let mut earlier = BTreeMap::new();
         loop {
             let state = Arc::clone(&system.borrow_and_update());
-            reconcile(&gateway, &egress, &statuses, &state, &mut running);
+            let current = plans(&state, &egress);
+            reconcile(&gateway, &statuses, &state, &current, &mut running);
+            delete_consumers(&gateway, &state, &earlier, &current);
+            earlier = current;
             note_rejections(&gateway, &statuses, &running);
             // Deploys wake the loop immediately; leadership changes are polled.
             let _ = tokio::time::timeout(RECONCILE_EVERY, system.changed()).await;
@@ -103,41 +107,55 @@ impl Drop for Running {
     }
 }
 
+/// Returns whether this node leads the shard that is chosen for a subscription.
+fn is_responsible(gateway: &Gateway, state: &SystemState, name: &Address, plan: &Plan) -> bool {
+    let shard = gateway.shard_of(name).map(|home| match plan.program {
+        Some(_) => reader_shard(state, home),
+        None => home,
+    });
+    shard.is_ok_and(|shard| gateway.groups().leads(shard))
+}
+
 /// Starts and stops subscriptions to match the system state.
 fn reconcile(
     gateway: &Arc<Gateway>,
-    egress: &EgressPolicy,
     statuses: &Arc<Subscriptions>,
     state: &SystemState,
+    plans: &BTreeMap<Address, Plan>,
     running: &mut BTreeMap<Address, Running>,
 ) {
-    let all = plans(state, egress);
-    let leads = |name: &Address, plan: &Plan| {
-        let shard = gateway.shard_of(name).map(|home| match plan.program {
-            Some(_) => reader_shard(state, home),
-            None => home,
-        });
-        // A stream forgets the messages that it has had acknowledged, so a paused cluster must not consume any.
-        !state.is_paused() && shard.is_ok_and(|shard| gateway.groups().leads(shard))
+    // A stream forgets the messages that it has had acknowledged, so a paused cluster must not consume any.
+    let runs = |name: &Address, plan: &Plan| {
+        !state.is_paused() && is_responsible(gateway, state, name, plan)
     };
-    running.retain(|name, served| {
-        let wanted = all.get(name);
-        if wanted.map(|plan| &plan.subscription) != Some(&served.plan.subscription)
-            && let Subscription::Stream(stream) = &served.plan.subscription
+    running
+        .retain(|name, served| plans.get(name) == Some(&served.plan) && runs(name, &served.plan));
+    for (name, plan) in plans {
+        if !running.contains_key(name) && runs(name, plan) {
+            let started = Running::start(gateway, statuses, name.clone(), plan.clone());
+            running.insert(name.clone(), started);
+        }
+    }
+}
+
+/// Deletes the consumers of the subscriptions that a deploy has removed. They need not have been running.
+fn delete_consumers(
+    gateway: &Arc<Gateway>,
+    state: &SystemState,
+    earlier: &BTreeMap<Address, Plan>,
+    current: &BTreeMap<Address, Plan>,
+) {
+    for (name, plan) in earlier {
+        if current.get(name).map(|it| &it.subscription) != Some(&plan.subscription)
+            && let Subscription::Stream(stream) = &plan.subscription
+            && is_responsible(gateway, state, name, plan)
         {
-            // The worker was undeployed or no longer subscribes to this stream.
+            let gateway = Arc::clone(gateway);
             tokio::spawn(jetstream::delete_consumer(
-                Arc::clone(gateway),
+                gateway,
                 name.clone(),
                 stream.clone(),
             ));
-        }
-        wanted == Some(&served.plan) && leads(name, &served.plan)
-    });
-    for (name, plan) in all {
-        if !running.contains_key(&name) && leads(&name, &plan) {
-            let started = Running::start(gateway, statuses, name.clone(), plan);
-            running.insert(name, started);
         }
     }
 }

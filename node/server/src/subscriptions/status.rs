@@ -5,13 +5,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use transport::Address;
 use vm::options::Subscription;
 
 const REFUSED: &str = "the NATS server rejects the subscription; it is retried until the permissions of this \
                        node's user allow it";
+
+/// How long missed messages are listed as a problem.
+const MISSED_REPORTED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The subscriptions that a node serves.
 #[derive(Default)]
@@ -24,6 +29,14 @@ pub struct Subscriptions {
 struct Counters {
     renewed: AtomicU64,
     rejected: AtomicU64,
+    /// For each worker, the messages that its stream had deleted before they were read.
+    missed: Mutex<BTreeMap<Address, Missed>>,
+}
+
+#[derive(Clone, Copy)]
+struct Missed {
+    count: u64,
+    at: Instant,
 }
 
 pub(super) struct SubscriptionStatus {
@@ -116,6 +129,29 @@ impl Subscriptions {
     pub fn rejected(&self) -> u64 {
         self.counters.rejected.load(Ordering::Relaxed)
     }
+
+    /// Returns the number of messages that streams had deleted before they were read.
+    #[must_use]
+    pub fn missed(&self) -> u64 {
+        self.counters
+            .missed
+            .lock()
+            .values()
+            .map(|it| it.count)
+            .sum()
+    }
+
+    /// Returns the workers that have recently missed messages, each with its total.
+    #[must_use]
+    pub fn recently_missed(&self) -> Vec<(Address, u64)> {
+        let missed = self.counters.missed.lock();
+        let recent = missed
+            .iter()
+            .filter(|(_, it)| it.at.elapsed() < MISSED_REPORTED_FOR);
+        recent
+            .map(|(worker, it)| (worker.clone(), it.count))
+            .collect()
+    }
 }
 
 impl SubscriptionStatus {
@@ -127,6 +163,24 @@ impl SubscriptionStatus {
     /// Counts a message that was dropped because no worker can accept it.
     pub(super) fn count_rejected(&self) {
         self.counters.rejected.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts messages that the stream had deleted before they were read. `before` is the number of the next one.
+    pub(super) fn count_missed(&self, count: u64, before: u64) {
+        let mut missed = self.counters.missed.lock();
+        let earlier = missed.get(&self.worker).copied();
+        // A stream that keeps only the latest message of each subject has many gaps.
+        if earlier.is_none_or(|it| it.at.elapsed() > Duration::from_secs(1)) {
+            tracing::error!(worker = %self.worker, source = self.source, count, before, "the stream has deleted unread messages");
+        }
+        let count = count + earlier.map_or(0, |it| it.count);
+        missed.insert(
+            self.worker.clone(),
+            Missed {
+                count,
+                at: Instant::now(),
+            },
+        );
     }
 
     pub(super) fn set_healthy(&self) {

@@ -84,19 +84,20 @@ impl Endpoint {
             Some("http/protobuf" | "http/json") => Some(true),
             Some(other) => bail!("unknown OTLP protocol `{other}`; expected grpc or http/protobuf"),
         };
-        let default_port = if wants_http == Some(true) {
+        let is_insecure = option("INSECURE").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        let has_path = parse(&address, GRPC_PORT, is_insecure)?.path() != "/";
+        let default_port = if wants_http.unwrap_or(has_path) {
             HTTP_PORT
         } else {
             GRPC_PORT
         };
-        let is_insecure = option("INSECURE").is_some_and(|it| it.eq_ignore_ascii_case("true"));
         let mut url = parse(&address, default_port, is_insecure)?;
         let given = url.path().to_owned();
         let base = given
             .strip_suffix(path)
             .or_else(|| given.strip_suffix(TRACES_PATH));
         // The paths of gRPC are fixed, so only an HTTP receiver can be below a path.
-        let is_http = wants_http.unwrap_or(given != "/" || url.port() == Some(HTTP_PORT));
+        let is_http = wants_http.unwrap_or(has_path || url.port() == Some(HTTP_PORT));
         // OpenTelemetry specifies that no path is appended to the endpoint of one signal.
         let is_complete = setting.is_none() && has_own_endpoint;
         if is_http && !is_complete {
@@ -211,6 +212,7 @@ mod tests {
             ("http://jaeger:4317", "http://jaeger:4317/"),
             ("http://gateway", "http://gateway/"),
             ("https://traces.example", "https://traces.example/"),
+            ("jaeger/otlp", "POST https://jaeger:4318/otlp/v1/traces"),
             ("jaeger:4318", "POST https://jaeger:4318/v1/traces"),
             (
                 "https://a.example/v1/traces",

@@ -193,7 +193,8 @@ impl Client {
             }
             let proxy = crate::proxy::for_url(&request.uri().to_string());
             let request = agent.configure_request(request).proxy(proxy);
-            let request = request.http_status_as_error(false).build();
+            // A redirect would pass the collector's key on to another server.
+            let request = request.http_status_as_error(false).max_redirects(0).build();
             let (head, mut body) = agent.run(request)?.into_parts();
             // The status decides. A body that breaks off must not cause a second export.
             Ok::<_, ureq::Error>((head, body.read_to_vec().unwrap_or_default()))

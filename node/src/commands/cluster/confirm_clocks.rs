@@ -17,7 +17,9 @@ pub(super) fn run(is_confirmed: bool, arguments: &ClientArguments) -> anyhow::Re
         return output::json(&view);
     }
     if is_confirmed {
-        output::line("the cluster now follows the clocks of most nodes");
+        output::line(
+            "the cluster now follows the clocks of most nodes, unless its time is ahead of them: that cannot go back",
+        );
         return Ok(());
     }
     let row = |node: &NodeView| {

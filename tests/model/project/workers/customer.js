@@ -15,6 +15,10 @@ export const Customer = actor(class {
     return (await fetch("https://sms.example/", { headers })).status;
   }
 
+  merge(client, options) {
+    return this.forward(client, { key: Object.assign({ secret: "sms" }, options) });
+  }
+
   async forward(client, headers = OWN_HEADERS) {
     const url = "https://sms.example/";
     return (await (client === "fetch" ? fetch(url, { headers }) : call("Http", { url, headers }))).status;

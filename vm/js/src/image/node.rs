@@ -29,7 +29,8 @@ macro_rules! classes {
 }
 
 classes! {
-    /// An ordinary object. Only a part of a stream has a `word`, which is its kind, and slots.
+    /// An ordinary object. Only a part of a stream has slots, and its `word` is its kind. A literal that names a secret has a
+    /// checksum there.
     Object,
     /// An array. `word` is its length, and `slots` holds its leading elements unless it is [`Flags::SPARSE`].
     Array,
@@ -131,8 +132,6 @@ impl Flags {
     pub const OWN_ERROR: Flags = Flags::HANDLED;
     /// The terms of a timer that a package has set in a workflow.
     pub const OF_PACKAGE: Flags = Flags::HANDLED;
-    /// A plain object that the script has written as `{ secret: NAME }`. No message or copy has this flag.
-    pub const NAMES_SECRET: Flags = Flags::FIXED_LENGTH;
     /// The coroutine is in its run's list of suspended calls, or the promise belongs to a handler.
     pub const TRACKED: Flags = Flags(1 << 6);
     /// The map, set or date belongs to a command tree's frozen data.

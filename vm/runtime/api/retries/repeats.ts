@@ -18,7 +18,7 @@ const CHUNKS_MAX = 16;
 const ROUTES_MAX = 256;
 const NO_MESSAGE = {};
 const SUCCEEDED = "which has succeeded before a step failed";
-const DROPPED = "which may have succeeded before a step failed, because the run has made more writes than it can remember";
+const DROPPED = "which may have succeeded before a step failed, like any further write to that route, because the run has made more writes than it can remember";
 const ADVICE = "if both are meant, use `--resend`, and give the step `repeat: true` for later runs";
 
 /** What a frame remembers of its writes. */
@@ -37,6 +37,8 @@ export interface Writes {
   late?: Request[];
   /** The routes on which a step has failed. */
   failedRoutes?: Set<string>;
+  /** Those on which that has happened again. Their writes are compared with all earlier ones, not only with the suspects. */
+  routesFailedAgain?: Set<string>;
   /** The writes that failed steps have left in doubt. */
   doubts?: Request[];
 }
@@ -145,6 +147,13 @@ function noteSuspects(writes: Writes): void {
   if (writes.hasGap) writes.decidedRoutes = new Set();
 }
 
+function isSuspect({ suspects, routesFailedAgain, done, older = [] }: Writes, kind: string, hashes: number[]): boolean {
+  if (suspects && hashes.some(it => suspects.has(it))) return true;
+  if (!routesFailedAgain?.has(kind)) return false;
+  const lists = [done, ...older].filter(it => it.includes(hashes[0]));
+  return lists.length === 1 && lists[0].indexOf(hashes[0]) === lists[0].lastIndexOf(hashes[0]);
+}
+
 /** Returns true once for each route, if a write to it may repeat one whose hash has been dropped. */
 function mayRepeatDropped({ decidedRoutes }: Writes, kind: string): boolean {
   if (!decidedRoutes || decidedRoutes.has(kind) || decidedRoutes.size >= ROUTES_MAX) return false;
@@ -163,8 +172,11 @@ function noteFailure(writes: Writes, step: Step, requests: Request[]): void {
 export function noteFailedRoute(frame: Frame, route: string): void {
   const writes = writesOf(frame);
   const routes = (writes.failedRoutes ??= new Set());
-  if (routes.has(route)) return;
-  if (routes.size >= ROUTES_MAX) routes.clear();
+  if (routes.has(route)) return void (writes.routesFailedAgain ??= new Set()).add(route);
+  if (routes.size >= ROUTES_MAX) {
+    routes.clear();
+    writes.routesFailedAgain = undefined;
+  }
   routes.add(route);
   noteSuspects(writes);
 }
@@ -192,7 +204,7 @@ export function noteCommand(frame: Frame, kind: string, message: unknown): void 
 /** Returns why an operator must decide about a call of a worker outside steps. */
 export function commandRisk(frame: Frame, kind: string, message: unknown): string | undefined {
   if (!followsFailure(frame)) return undefined;
-  if (frame.written!.suspects?.has(scheduler("hash", kind, message))) return SUCCEEDED;
+  if (isSuspect(frame.written!, kind, [scheduler("hash", kind, message)])) return SUCCEEDED;
   return mayRepeatDropped(frame.written!, kind) ? DROPPED : undefined;
 }
 
@@ -239,8 +251,7 @@ export function continueDoubt(request: Request): boolean {
 export function repetitionRisk({ step, kind, hash }: Request, late: Request | undefined): string | undefined {
   const { options, caller: { frame } } = step;
   if (step.isUndo || options.repeat || options.key !== undefined || !frame.written) return undefined;
-  const { suspects } = frame.written;
-  if (suspects && [hash!, hashInStep(step, hash!), hashOfPlace(step, kind)].some(it => suspects.has(it))) {
+  if (isSuspect(frame.written, kind, [hash!, hashInStep(step, hash!), hashOfPlace(step, kind)])) {
     return `${SUCCEEDED} (${ADVICE})`;
   }
   if (mayRepeatDropped(frame.written, kind)) return `${DROPPED} (${ADVICE})`;

@@ -285,7 +285,7 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
 
 function notePackageChanges(current: Try): void {
   const { source, body } = current.step;
-  if (current.changedAt === null && scheduler("hasPackageChanged", current, source ?? body)) current.changedAt = "a package's code";
+  if (current.changedAt === null) current.changedAt = scheduler("packageChange", current, source ?? body) ?? null;
 }
 
 function keepChange({ step, journal, last }: Try, at: string): void {

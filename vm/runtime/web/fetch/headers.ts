@@ -40,7 +40,7 @@ function headerName(name: unknown): string {
 function headerValue(value: unknown): HeaderValue {
   if (isMarkedSecret(value)) return markSecret({ ...(value as Secret) });
   if (typeof (value as Secret | null)?.secret === "string") {
-    throw new TypeError("a header can select a secret only with a literal `{ secret: NAME }` of the script, not with a message or a copy");
+    throw new TypeError("a header can select a secret only with an unchanged literal `{ secret: NAME }` of the script, not with a message or a copy");
   }
   const text = `${value}`;
   if (PLAIN_VALUE.test(text)) return text;

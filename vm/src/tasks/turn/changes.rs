@@ -4,7 +4,7 @@
 //! changes by a package count. Nothing here is charged, because stored programs run it too.
 
 use super::methods::{keep_original, originals_of};
-use super::package_changes::{Occasion, TOUCHED, is_of_package};
+use super::package_changes::{CHANGED, FILLED, OwnCall, is_of_package, only_fills};
 use super::tries::property;
 use super::writes::{Write, frames_of_built_in, is_data, is_own, method_of, scopes_from};
 use crate::program::Program;
@@ -23,8 +23,8 @@ const RESET: &str = "reset";
 const WRITES: &str = "writes";
 /// The number of slots that a try can make its own.
 const RESETS_MAX: usize = 16;
-/// The length of a try's list `TOUCHED`. A further node counts as a change.
-const TOUCHED_MAX: usize = 256;
+/// The number of nodes in a try's list of changes by packages. A further one counts as the script's change.
+const PACKAGE_CHANGES_MAX: usize = 512;
 
 /// A running step's record of one execution of its function.
 #[derive(Clone, Copy)]
@@ -57,14 +57,31 @@ pub(super) fn note_write(
     if !is_watched || target.index() > innermost.scope.index() {
         return is_watched;
     }
-    let write = if is_by_package {
-        write_of_package(machine, innermost, &unchanged, target)
-    } else {
-        Write::of(machine, target)
-    };
-    let Some(write) = write else {
+    if is_by_package && is_listed(machine, innermost.record, CHANGED, target) {
+        return true;
+    }
+    let Some(write) = Write::of(machine, target) else {
         return true;
     };
+    if is_by_package {
+        let call = OwnCall::running(machine);
+        let is_in_module = (target.index() as usize) < machine.heap.nodes.base().nodes.len();
+        if let (Some(writes), Some(call)) = (writes.filter(|_| !is_in_module), &call) {
+            describe_write(
+                machine,
+                writes,
+                &Write::by_package(target, call.offset),
+                instance,
+            );
+        }
+        // Another try of an outer step gets the inner step's result, so only its own data matters.
+        let is_affected =
+            |it: &Try| it.record == innermost.record || target.index() > it.scope.index();
+        for each in unchanged.into_iter().filter(is_affected) {
+            note_package_write(machine, program, each.record, &write, call.as_ref());
+        }
+        return true;
+    }
     if let Some(writes) = writes {
         describe_write(machine, writes, &write, instance);
     }
@@ -88,29 +105,42 @@ pub(super) fn note_write(
     true
 }
 
-/// Returns the write if it counts as the script's own.
-fn write_of_package(
+fn note_package_write(
     machine: &mut Machine<'_>,
-    innermost: Try,
-    unchanged: &[Try],
-    target: HeapId,
-) -> Option<Write> {
-    match Occasion::of(machine, target) {
-        Occasion::Call(offset) => return Some(Write::by_package(target, offset)),
-        Occasion::Bookkeeping => return None,
-        Occasion::Continuation => {}
+    program: &Program,
+    record: HeapId,
+    write: &Write,
+    call: Option<&OwnCall>,
+) {
+    let name = if only_fills(machine, write) {
+        FILLED
+    } else {
+        CHANGED
+    };
+    if is_listed(machine, record, name, write.target) {
+        return;
     }
-    let is_affected =
-        |it: &&Try| it.record == innermost.record || target.index() > it.scope.index();
-    for each in unchanged.iter().filter(is_affected) {
-        let touched = list(machine, each.record, TOUCHED);
-        if touched.len() >= TOUCHED_MAX {
-            set(machine, each.record, CHANGED_AT, "a package's code".into());
-        } else if touched.iter().all(|it| it.reference() != Some(target)) {
-            append(machine, each.record, TOUCHED, target, None);
-        }
+    let place = call.map_or("a package's code".into(), |it| {
+        Write::by_package(write.target, it.offset).place(program)
+    });
+    let is_meant = name == CHANGED && call.is_some_and(|it| it.is_statement);
+    if is_meant || list(machine, record, name).len() >= 2 * PACKAGE_CHANGES_MAX {
+        set(machine, record, CHANGED_AT, place);
+    } else {
+        append(machine, record, name, write.target, &place);
     }
-    None
+}
+
+fn is_listed(machine: &Machine<'_>, record: HeapId, name: &str, target: HeapId) -> bool {
+    let list = property(machine, record, name).and_then(Slot::as_node);
+    list.is_some_and(|list| {
+        machine
+            .node(list)
+            .slots
+            .iter()
+            .rev()
+            .any(|it| it.reference() == Some(target))
+    })
 }
 
 /// Only the retry of a dead letter watches these.
@@ -183,18 +213,12 @@ fn has_reset(machine: &Machine<'_>, record: HeapId, target: HeapId, key: &Slot) 
 fn add_reset(machine: &mut Machine<'_>, record: HeapId, target: HeapId, key: &Slot) {
     let has_room = list(machine, record, RESET).len() < 2 * RESETS_MAX;
     if has_room && !has_reset(machine, record, target, key) {
-        append(machine, record, RESET, target, Some(key));
+        append(machine, record, RESET, target, key);
     }
 }
 
-/// Adds a node, and perhaps one of its keys, to a list of a try.
-fn append(
-    machine: &mut Machine<'_>,
-    record: HeapId,
-    name: &str,
-    target: HeapId,
-    key: Option<&Slot>,
-) {
+/// Adds a node to a list of a try, followed by one of its keys or by a location.
+fn append(machine: &mut Machine<'_>, record: HeapId, name: &str, target: HeapId, detail: &Slot) {
     let mut slots: Vec<Slot> = list(machine, record, name).into_iter().cloned().collect();
     let is_variable = machine.node(target).class == Class::Variable;
     slots.push(if is_variable {
@@ -202,7 +226,7 @@ fn append(
     } else {
         Slot::Node(target)
     });
-    slots.extend(key.cloned());
+    slots.push(detail.clone());
     let list = machine
         .heap
         .nodes

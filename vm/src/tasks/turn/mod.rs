@@ -24,6 +24,7 @@ mod options;
 mod package_changes;
 mod pruning;
 mod randomness;
+mod reach;
 mod recalls;
 mod replies;
 mod requests;

@@ -50,7 +50,7 @@ operations! { it;
     "withdrawTimeout"(current: Value, details: String) => it.withdraw_timeout(current, details);
     "withdrawReply"(details: String) => it.withdraw_reply(details);
     "repliedCall"() => it.changes.replied_call.map_or(Value::Undefined, Value::Node);
-    "hasPackageChanged"(current: Option<HeapId>, body: Option<HeapId>) => it.has_package_changed(current, body);
+    "packageChange"(current: Option<HeapId>, body: Option<HeapId>) => it.package_change(current, body);
     "isInOwnCode"() => it.is_in_own_code();
     "hasOwnWaitSince"(marker: Option<HeapId>, scope: Option<HeapId>) => it.has_own_wait_since(marker, scope);
     "keyText"(key: Value) => it.key_text(&key);

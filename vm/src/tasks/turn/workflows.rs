@@ -88,11 +88,7 @@ impl<'p> Scheduler<'_, 'p> {
         let sleeps = table.waits.iter().filter(|it| it.kind == wait::SLEEP);
         let sleeps: Vec<HeapId> = sleeps
             .map(|it| it.promise)
-            // The runtime itself waits for the steps that still run.
-            .filter(|it| {
-                self.is_wait_of_method(*it)
-                    || self.is_step_running(self.scope_of(*it)) == Some(false)
-            })
+            .filter(|it| self.is_wait_of_method(*it) || self.is_wait_of_ended_step(*it))
             .collect();
         for sleep in sleeps {
             if !self
@@ -108,13 +104,13 @@ impl<'p> Scheduler<'_, 'p> {
             .map_or(Value::Undefined, Value::number))
     }
 
-    /// Returns whether the step around a scope still runs, or `None` outside steps.
-    pub(super) fn is_step_running(&self, inner: Option<HeapId>) -> Option<bool> {
+    /// The runtime itself waits for the steps that still run, which have a scope.
+    fn is_wait_of_ended_step(&self, wait: HeapId) -> bool {
         let node = |object, name| property(self.machine, object, name)?.as_node();
-        let mut scopes = self.scopes_from(inner);
+        let mut scopes = self.scopes_from(self.scope_of(wait));
         let task = scopes.find_map(|id| self.machine.node(id).slot(scope::TASK).as_node());
         let step = task.and_then(|it| node(it, "step"));
-        step.map(|it| node(it, "scope").is_some())
+        step.is_some_and(|it| node(it, "scope").is_none())
     }
 
     fn is_wait_of_method(&self, wait: HeapId) -> bool {

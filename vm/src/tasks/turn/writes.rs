@@ -18,6 +18,8 @@ pub(super) struct Write {
     offset: Option<u32>,
     /// Whether it assigns a literal in place of a value that its function has not read.
     pub(super) is_literal: bool,
+    /// Whether it deletes a property or computes its key, as in `items[at] = item`.
+    pub(super) is_computed: bool,
     /// Whether its function has read the earlier value.
     pub(super) is_update: bool,
     /// Whether it assigns a literal, and no condition of the script can skip it.
@@ -39,6 +41,14 @@ impl Write {
             target,
             offset: is_own(machine, function).then_some(offset),
             is_literal,
+            is_computed: matches!(
+                instructions.get(site as usize),
+                Some(
+                    Instruction::SetElement
+                        | Instruction::DeleteElement
+                        | Instruction::DeleteProperty(_)
+                )
+            ),
             is_update,
             is_reset: is_literal && sites.iter().all(|it| is_always_reached(machine, *it)),
             key,
@@ -52,6 +62,7 @@ impl Write {
             key: None,
             offset: Some(offset),
             is_literal: false,
+            is_computed: true,
             is_update: true,
             is_reset: false,
         }

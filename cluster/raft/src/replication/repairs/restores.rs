@@ -36,6 +36,8 @@ pub(super) struct Restores {
 struct Stored {
     count: u64,
     is_restoring: bool,
+    /// Whether an earlier process may have run on the restored disk, and cast votes that are not recorded.
+    is_late: bool,
     /// The groups that may have lost acknowledged entries, until that has been reported for long enough.
     at_risk: BTreeSet<u32>,
 }
@@ -89,11 +91,17 @@ impl Repairs {
     }
 
     /// Records a restore that was detected from the report of the node `witness`.
-    pub(in crate::replication) fn note_restore(&self, count: u64, witness: &str) -> io::Result<()> {
+    pub(in crate::replication) fn note_restore(
+        &self,
+        count: u64,
+        witness: &str,
+        is_late: bool,
+    ) -> io::Result<()> {
         let mut state = self.state.lock();
         let mut stored = Stored {
             count,
             is_restoring: true,
+            is_late,
             at_risk: state.restores.stored.at_risk.clone(),
         };
         stored
@@ -142,7 +150,7 @@ impl Repairs {
                 return tracing::error!(group = group_name(group), %error, "cannot record a repair");
             }
         }
-        if confirmation.may_have_lost {
+        if confirmation.may_have_lost || state.restores.stored.is_late {
             state.restores.accept_loss(group);
         }
         state.restores.confirmed.insert(group);

@@ -183,6 +183,10 @@ impl Machine {
         self.stores.crash(seed);
     }
 
+    pub fn disconnect(&self) {
+        self.network.cut(self.label);
+    }
+
     /// Puts the machine back on the network.
     pub fn reconnect(&self) {
         self.network.heal(self.label);

@@ -209,13 +209,19 @@ fn a_damaged_or_missing_file_is_reported_and_never_collected() {
 
 #[test]
 fn a_compaction_removes_a_damaged_copy_once_it_is_set_aside() {
-    let (directory, stores, store) = filled();
-    std::fs::write(&value_files(&directory)[0], [0; 100]).unwrap();
-    assert!(compact(&stores).is_some());
-    drop(store);
-    assert!(stores.set_aside(GROUP).unwrap());
-    assert_eq!(compact(&stores), None);
-    assert_eq!(stores.groups().unwrap(), []);
+    let overwrite: fn(&mut Vec<u8>) = |bytes| *bytes = vec![0; 100];
+    for damage in [overwrite, |bytes| bytes.truncate(bytes.len() / 2)] {
+        let (directory, stores, store) = filled();
+        let path = &value_files(&directory)[0];
+        let mut bytes = std::fs::read(path).unwrap();
+        damage(&mut bytes);
+        std::fs::write(path, bytes).unwrap();
+        assert!(compact(&stores).is_some());
+        drop(store);
+        assert!(stores.set_aside(GROUP).unwrap());
+        assert_eq!(compact(&stores), None);
+        assert_eq!(stores.groups().unwrap(), []);
+    }
 }
 
 /// Stops the stores, lets `change` alter their only value file, and opens them again.

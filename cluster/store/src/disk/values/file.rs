@@ -90,7 +90,8 @@ fn write_frame(to: &mut impl Write, data: &[u8], seed: u64) -> io::Result<usize>
 
 /// Verifies the frame at the start of `from`, and moves past it. Returns its compressed data.
 fn take_frame<'a>(from: &mut &'a [u8], seed: u64) -> io::Result<&'a [u8]> {
-    let (length, checksum) = (from.try_get_u32_le()?, from.try_get_u64_le()?);
+    let length = from.try_get_u32_le().map_err(damaged)?;
+    let checksum = from.try_get_u64_le().map_err(damaged)?;
     let data = from.split_off(..length as usize);
     data.filter(|data| xxh3_64_with_seed(data, seed) == checksum)
         .ok_or_else(|| damaged("a checksum of a value file does not match"))

@@ -207,6 +207,8 @@ fn log_metrics(out: &mut Encoder<'_>, log: LogStatistics, is_full: bool) -> fmt:
 
 fn subscription_metrics(out: &mut Encoder<'_>, subscriptions: &Subscriptions) -> fmt::Result {
     metrics! { out;
+        counter troupe_subscription_missed_total = subscriptions.missed(),
+            "Messages that a stream had deleted before they were read";
         counter troupe_subscription_refused_total = subscriptions.rejected(),
             "Subscription messages dropped because no worker can accept them";
         gauge troupe_subscriptions = subscriptions.served(),

@@ -17,6 +17,10 @@ use crate::gateway::{Gateway, GatewayError};
 /// How long JetStream waits for an acknowledgement before redelivering. Longer than the gateway tries to commit.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(30);
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
+/// JetStream's `err_code` for a missing message, which has the same status as a missing stream.
+const NO_MESSAGE: u64 = 10_037;
+/// The description of a pull consumer that has replaced a push consumer.
+pub(super) const AFTER_UPGRADE: &str = "Continues the consumer of an earlier release of Troupe";
 
 /// A failed JetStream operation.
 #[derive(Debug, thiserror::Error)]
@@ -24,6 +28,9 @@ pub(super) enum StreamError {
     /// The stream or consumer does not exist.
     #[error("{0}")]
     Gone(String),
+    /// The stream has no such message.
+    #[error("no message found")]
+    NoMessage,
     /// JetStream rejected the request or is unavailable.
     #[error("{0}")]
     Refused(String),
@@ -69,6 +76,8 @@ pub(super) struct ConsumerInfo {
 struct ConsumerConfig {
     #[serde(default)]
     opt_start_seq: u64,
+    #[serde(default)]
+    description: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -141,6 +150,14 @@ impl<'d> Consumer<'d> {
         }
     }
 
+    /// Returns the position of a consumer that has replaced a push consumer. A backup from before that upgrade has no position,
+    /// although its workers have processed a part of the stream.
+    pub(super) async fn position_after_upgrade(&self) -> Result<Option<u64>, StreamError> {
+        let info = self.find().await?;
+        let info = info.filter(|it| it.config.description == AFTER_UPGRADE);
+        Ok(info.map(|it| it.acked_through()))
+    }
+
     /// Requests messages, which arrive at `inbox`.
     pub(super) async fn pull(&self, inbox: Subject, request: &Value) -> Result<(), StreamError> {
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{}.{}", self.stream, self.name);
@@ -202,6 +219,15 @@ impl StreamInfo {
         self.config.retention == "workqueue"
     }
 
+    /// Returns whether the stream deletes the messages that no consumer waits for.
+    pub(super) fn needs_interest(&self) -> bool {
+        self.config.retention == "interest"
+    }
+
+    pub(super) fn created_ns(&self) -> u64 {
+        nanos_of(&self.created).unwrap_or(0)
+    }
+
     /// Returns the mark of the last message that the stream has stored, even if that is deleted.
     pub(super) fn last(&self) -> StreamMark {
         StreamMark {
@@ -257,6 +283,7 @@ fn read<T: DeserializeOwned>(payload: &[u8]) -> Result<T, StreamError> {
     if let Some(error) = response.get("error") {
         let description = error["description"].as_str().unwrap_or("unknown error");
         return Err(match error["code"].as_u64() {
+            _ if error["err_code"] == NO_MESSAGE => StreamError::NoMessage,
             Some(404) => StreamError::Gone(description.to_owned()),
             _ => StreamError::Refused(format!("JetStream error: {description}")),
         });
@@ -278,6 +305,8 @@ mod tests {
             read::<ConsumerInfo>(gone),
             Err(StreamError::Gone(description)) if description == "consumer not found"
         ));
+        let empty = br#"{"error":{"code":404,"err_code":10037,"description":"no message found"}}"#;
+        assert!(matches!(read::<Value>(empty), Err(StreamError::NoMessage)));
         for other in [
             br#"{"error":{"code":503,"description":"temporarily unavailable"}}"#.as_slice(),
             b"{}",

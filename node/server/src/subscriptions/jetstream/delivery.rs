@@ -45,6 +45,8 @@ pub(super) struct Delivery<'a> {
     pub(super) gateway: &'a Gateway,
     pub(super) reader: StreamReader,
     pub(super) program: ProgramId,
+    /// When the stream was created.
+    pub(super) created_ns: u64,
     pub(super) window: Window,
     pub(super) status: &'a SubscriptionStatus,
 }
@@ -122,6 +124,7 @@ impl Delivery<'_> {
             reader: self.reader.clone(),
             program: self.program,
             floor,
+            created_ns: self.created_ns,
             messages,
         }));
         self.gateway.propose_after_cut(shard, cut, command).await

@@ -23,7 +23,7 @@ use transport::Address;
 use super::feed::RETRY_DELAY;
 use super::status::SubscriptionStatus;
 use crate::gateway::Gateway;
-use consumer::Consumer;
+use consumer::{Consumer, StreamError, stream_info};
 use reader::Reader;
 
 /// The maximum delay between attempts to read a stream.
@@ -60,13 +60,25 @@ pub(super) async fn consume(
     }
 }
 
-/// Deletes the consumer of a worker that no longer subscribes to the stream, which would otherwise retain messages for it.
+/// Deletes the consumer of a worker whose subscription has been removed, unless the stream would then delete its backlog.
 pub(super) async fn delete_consumer(gateway: Arc<Gateway>, name: Address, stream: String) {
     let pulling = Consumer::pulling(&gateway, &name, &stream);
     let pushing = push::consumers(&gateway, &name, &stream);
-    for consumer in pushing.iter().chain([&pulling]) {
-        if let Err(error) = consumer.remove().await {
-            tracing::warn!(worker = %name, stream, %error, "cannot delete the worker's consumer");
+    let deletion = async {
+        if stream_info(&gateway, &stream).await?.needs_interest() {
+            let consumer = &pulling.name;
+            tracing::warn!(worker = %name, stream, consumer, "the stream keeps messages for this consumer until you delete it");
+            return Ok(());
+        }
+        for consumer in pushing.iter().chain([&pulling]) {
+            consumer.remove().await?;
+        }
+        Ok(())
+    };
+    match deletion.await {
+        Ok(()) | Err(StreamError::Gone(_)) => {}
+        Err(error) => {
+            tracing::warn!(worker = %name, stream, %error, "cannot delete the worker's consumer")
         }
     }
 }

@@ -10,7 +10,7 @@ use cluster::record::{ReaderEpoch, StreamMark, StreamRecord};
 use futures::future::try_join_all;
 use transport::{Address, NodeId};
 
-use super::consumer::{Consumer, StreamError};
+use super::consumer::{Consumer, StreamError, StreamInfo};
 use super::stored_message::StoredMessage;
 use crate::gateway::Gateway;
 
@@ -18,12 +18,20 @@ use crate::gateway::Gateway;
 pub(super) struct Position {
     /// The new reader.
     pub(super) reader: StreamReader,
-    /// The message up to which all are accepted; `None` if the worker has never had a reader of this stream.
-    pub(super) floor: Option<StreamMark>,
+    /// `None` if the worker has never had a reader of this stream.
+    pub(super) floor: Option<Floor>,
     /// The accepted messages. The set is complete above the floor.
     pub(super) accepted: BTreeSet<StreamMark>,
     /// The latest backup cut of a shard.
     pub(super) cut: u64,
+}
+
+/// The message up to which all are accepted.
+#[derive(Clone, Copy)]
+pub(super) struct Floor {
+    mark: StreamMark,
+    /// When its stream was created.
+    created_ns: u64,
 }
 
 /// Fences off all earlier readers, and returns their position.
@@ -48,10 +56,14 @@ pub(super) async fn take_over(
     if records.iter().any(|it| it.epoch != reader.epoch) {
         return Err(replaced());
     }
-    let floor = records.iter().filter_map(|it| it.floor).max();
+    let floors = records
+        .iter()
+        .filter_map(|it| Some((it.floor?, it.created_ns)));
     Ok(Position {
         reader,
-        floor: floor.map(|(_, floor)| floor),
+        floor: floors
+            .max()
+            .map(|((_, mark), created_ns)| Floor { mark, created_ns }),
         accepted: records.into_iter().flat_map(|it| it.accepted).collect(),
         cut,
     })
@@ -86,18 +98,25 @@ pub(super) fn unexpected(outcome: Outcome) -> StreamError {
     }
 }
 
-/// Returns the floor in the stream as it is now, whose last message is `last`. The floor is lower if the stream was recreated or
-/// has lost its end, because later messages then reuse the numbers of accepted ones.
+/// Returns the floor in the stream as it is now. The floor is lower if the stream was recreated or has lost its end, because later
+/// messages then reuse the numbers of accepted ones.
 pub(super) async fn locate(
     consumer: &Consumer<'_>,
-    floor: StreamMark,
-    last: StreamMark,
+    stored: Floor,
+    stream: &StreamInfo,
 ) -> Result<StreamMark, StreamError> {
     let first_from = |sequence| async move {
         let found = StoredMessage::fetch(consumer, sequence).await?;
         Ok::<_, StreamError>(found.map(|it| it.mark))
     };
-    let top = floor.sequence.min(last.sequence);
+    let floor = stored.mark;
+    // A mirror or a restored copy can have another time of creation and the same messages.
+    if stored.created_ns != stream.created_ns()
+        && first_from(floor.sequence.max(1)).await? != Some(floor)
+    {
+        return Ok(StreamMark::default());
+    }
+    let top = floor.sequence.min(stream.last().sequence);
     if top == 0 || first_from(top).await?.is_some_and(|it| floor.covers(it)) {
         return Ok(StreamMark {
             sequence: top,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::ops::Range;
 use std::sync::Arc;
 
 use cluster::ProgramId;
@@ -12,7 +13,9 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use transport::{Address, Subject};
 
-use super::consumer::{Consumer, ConsumerInfo, StreamError, StreamInfo, stream_info};
+use super::consumer::{
+    AFTER_UPGRADE, Consumer, ConsumerInfo, StreamError, StreamInfo, stream_info,
+};
 use super::delivery::{Delivery, Routed};
 use super::position::{locate, take_over};
 use super::push;
@@ -81,17 +84,21 @@ impl Reader<'_> {
         let stream = stream_info(gateway, self.stream).await?;
         let consumer = Consumer::pulling(gateway, name, self.stream);
         let floor = match position.floor {
-            Some(floor) => locate(&consumer, floor, stream.last()).await?,
+            Some(floor) => locate(&consumer, floor, &stream).await?,
             None => self.first_floor(&consumer).await?,
         };
         let delivery = Delivery {
             gateway,
             program: self.program,
             reader: position.reader,
+            created_ns: stream.created_ns(),
             window: Window::new(floor, position.cut),
             status: self.status,
         };
         delivery.store_floor(gateway.shard_of(name)?).await?;
+        // The messages that a stream has deleted before the first subscription were never meant for this worker.
+        let has_begun = floor.sequence > 0 || consumer.find().await?.is_some();
+        let read = has_begun.then_some(floor.sequence);
         let info = self.prepare_consumer(&consumer, &stream, floor).await?;
         let epoch = delivery.reader.epoch.number;
         let source = Source::open(&consumer, info, (name, epoch), floor).await?;
@@ -111,7 +118,7 @@ impl Reader<'_> {
         }
         tokio::select! {
             Some(ended) = shards.next() => ended,
-            Err(error) = self.distribute(source, router, &delivery, &queues) => {
+            Err(error) = self.distribute(source, read, router, &delivery, &queues) => {
                 if let StreamError::Gone(_) = error {
                     self.status.count_renewed();
                 }
@@ -120,12 +127,10 @@ impl Reader<'_> {
         }
     }
 
-    /// Returns the floor of a worker for which the shards have none: that of its consumer after an upgrade, or after the restore
-    /// of a backup from before the subscription.
+    /// Returns the floor of a worker for which the shards have none. Only an earlier release kept the position in the consumer.
     async fn first_floor(&self, consumer: &Consumer<'_>) -> Result<StreamMark, StreamError> {
         let drained = push::drain(self.gateway, self.name, self.stream, self.status).await?;
-        let acknowledged = consumer.find().await?.map(|it| it.acked_through());
-        let Some(sequence) = drained.or(acknowledged) else {
+        let Some(sequence) = drained.or(consumer.position_after_upgrade().await?) else {
             return Ok(StreamMark::default());
         };
         // The message itself may be deleted, and no message is later than the last.
@@ -141,8 +146,12 @@ impl Reader<'_> {
         floor: StreamMark,
     ) -> Result<ConsumerInfo, StreamError> {
         // A work queue allows only one consumer, whereas a stream with interest retention deletes messages without any.
-        let mut pushing = Vec::new();
+        let (mut pushing, mut description) = (Vec::new(), "");
         for earlier in push::consumers(self.gateway, self.name, self.stream) {
+            if earlier.find().await?.is_none() {
+                continue;
+            }
+            description = AFTER_UPGRADE;
             if stream.is_work_queue() {
                 earlier.remove().await?;
             } else {
@@ -152,11 +161,13 @@ impl Reader<'_> {
         let info = match consumer.find().await? {
             Some(info) => info,
             None => {
-                let config = json!({ "max_ack_pending": UNACKNOWLEDGED_MAX });
+                let config =
+                    json!({ "description": description, "max_ack_pending": UNACKNOWLEDGED_MAX });
                 match consumer.create(stream, config, floor.sequence).await {
                     // The account or the stream may allow fewer, which only makes batches smaller.
                     Err(StreamError::Refused(_)) => {
-                        consumer.create(stream, json!({}), floor.sequence).await?
+                        let config = json!({ "description": description });
+                        consumer.create(stream, config, floor.sequence).await?
                     }
                     created => created?,
                 }
@@ -174,10 +185,24 @@ impl Reader<'_> {
         Ok(info)
     }
 
-    /// Passes the messages of the stream to the queues of their shards, as far as the window allows.
+    /// Reports the messages that the stream has deleted, unless an earlier reader has delivered them.
+    fn report_gap(&self, accepted: &BTreeSet<StreamMark>, gap: Range<u64>) {
+        if gap.is_empty() {
+            return;
+        }
+        let delivered = accepted.iter().filter(|it| gap.contains(&it.sequence));
+        let count = (gap.end - gap.start).saturating_sub(delivered.count() as u64);
+        if count > 0 {
+            self.status.count_missed(count, gap.end);
+        }
+    }
+
+    /// Passes the messages of the stream to the queues of their shards, as far as the window allows. `read` is the number of the last
+    /// message before them.
     async fn distribute(
         &self,
         mut source: Source<'_>,
+        mut read: Option<u64>,
         router: Arc<Router>,
         delivery: &Delivery<'_>,
         queues: &[mpsc::UnboundedSender<Routed>],
@@ -187,6 +212,11 @@ impl Reader<'_> {
             let messages = source.next(window.floor().0).await?;
             if messages.is_empty() {
                 continue;
+            }
+            for StoredMessage { mark, .. } in &messages {
+                if let Some(previous) = read.replace(mark.sequence) {
+                    self.report_gap(&router.accepted, previous + 1..mark.sequence);
+                }
             }
             let router = Arc::clone(&router);
             let route_all = move || messages.into_iter().map(|it| router.route(it)).collect();

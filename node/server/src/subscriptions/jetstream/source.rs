@@ -165,7 +165,7 @@ impl<'a> Source<'a> {
         let (mut received, mut has_ended) = (Vec::new(), next.is_none());
         while let Some(message) = next {
             has_ended |= message.subject == pull.inbox && message.reply.is_none();
-            received.extend(StoredMessage::delivered(message));
+            received.extend(StoredMessage::delivered(message, self.consumer.stream));
             next = self.deliveries.next().now_or_never().flatten();
         }
         pull.messages_left = pull.messages_left.saturating_sub(received.len());

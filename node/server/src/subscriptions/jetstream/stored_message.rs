@@ -38,9 +38,10 @@ struct Encoded {
 }
 
 impl StoredMessage {
-    /// Returns the message of a delivery, or `None` for a status message of the server.
-    pub(super) fn delivered(message: BusMessage) -> Option<StoredMessage> {
-        let mark = mark_of(message.reply.as_ref()?)?;
+    /// Returns the message of a delivery. Returns `None` for a status message of the server, and for a late delivery from the
+    /// worker's previous stream, which uses the same subjects.
+    pub(super) fn delivered(message: BusMessage, stream: &str) -> Option<StoredMessage> {
+        let mark = mark_of(message.reply.as_ref()?, stream)?;
         Some(StoredMessage { mark, message })
     }
 
@@ -52,7 +53,7 @@ impl StoredMessage {
         let call = format!("STREAM.MSG.GET.{}", consumer.stream);
         let wanted = json!({ "seq": first, "next_by_subj": ">" });
         let encoded = match call_api::<Fetched>(consumer.gateway, &call, Some(&wanted)).await {
-            Err(StreamError::Gone(_)) => return Ok(None),
+            Err(StreamError::NoMessage) => return Ok(None),
             fetched => fetched?.message,
         };
         let sequence = encoded.seq;
@@ -96,11 +97,13 @@ fn parse_headers(bytes: &[u8]) -> Headers {
 
 /// Parses a reply subject, `$JS.ACK.STREAM.CONSUMER.DELIVERED.SEQUENCE.CONSUMER_SEQUENCE.TIME.PENDING`. Some clusters insert a
 /// domain and an account before the stream.
-fn mark_of(reply: &Subject) -> Option<StreamMark> {
+fn mark_of(reply: &Subject, stream: &str) -> Option<StreamMark> {
     let tokens: Vec<&str> = reply.as_str().split('.').collect();
     let (sequence, time) = match tokens.as_slice() {
-        ["$JS", "ACK", _, _, _, sequence, _, time, _] => (sequence, time),
-        ["$JS", "ACK", _, _, _, _, _, sequence, _, time, _, ..] => (sequence, time),
+        ["$JS", "ACK", name, _, _, sequence, _, time, _] if *name == stream => (sequence, time),
+        ["$JS", "ACK", _, _, name, _, _, sequence, _, time, _, ..] if *name == stream => {
+            (sequence, time)
+        }
         _ => return None,
     };
     Some(StreamMark {
@@ -115,7 +118,7 @@ mod tests {
 
     #[test]
     fn the_mark_is_parsed_from_the_reply_subject() {
-        let mark = |text: &str| mark_of(&Subject::new(text).unwrap());
+        let mark = |text: &str| mark_of(&Subject::new(text).unwrap(), "ORDERS");
         let expected = StreamMark {
             sequence: 42,
             time_ns: 1_700_000_000,
@@ -127,6 +130,7 @@ mod tests {
             assert_eq!(mark(text), Some(expected));
         }
         assert_eq!(mark("$JS.ACK.ORDERS.c.1"), None);
+        assert_eq!(mark("$JS.ACK.REFUNDS.c.1.42.7.1700000000.0"), None);
         assert_eq!(mark("orders.new"), None);
     }
 

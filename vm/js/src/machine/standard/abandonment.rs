@@ -120,21 +120,6 @@ impl Machine<'_> {
             .map(|()| (found, is_awaited))
     }
 
-    /// Returns a node, and the nearest of those to which its result can pass.
-    pub fn dependents(&mut self, start: HeapId) -> Result<Vec<HeapId>, Trap> {
-        let mut visited = vec![start];
-        let mut next = 0;
-        while next < visited.len().min(VISITED_MAX) {
-            for receiver in self.receivers(visited[next]) {
-                if !visited.contains(&receiver) {
-                    visited.push(receiver);
-                }
-            }
-            next += 1;
-        }
-        self.spend(visited.len() as u64).map(|()| visited)
-    }
-
     /// Iterates over the nodes to which a node can pass a result. A function can call those that it has captured.
     pub(super) fn receivers(&self, id: HeapId) -> impl Iterator<Item = HeapId> {
         let node = self.node(id);

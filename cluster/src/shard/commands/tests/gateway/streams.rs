@@ -34,6 +34,7 @@ impl Bench {
             reader: reader(epoch),
             program: program.unwrap().unwrap(),
             floor: mark(floor),
+            created_ns: 1000,
             messages: numbers.iter().map(message).collect(),
         }
     }
@@ -110,4 +111,21 @@ fn a_batch_ends_with_the_budget_of_its_command() {
     bench.one(Command::Share(1));
     let batch = bench.batch(1, 0, &[1, 2]);
     assert_eq!(bench.offer(&batch), (1, None));
+}
+
+#[test]
+fn a_stream_waits_before_its_dead_letters_would_be_evicted() {
+    let mut bench = Bench::new();
+    let dead_letters = 4;
+    bench.one(Command::Configure(Box::new(ShardLimits {
+        dead_letters,
+        ..ShardLimits::default()
+    })));
+    let mut batch = bench.batch(1, 0, &[1, 2, 3, 4, 5, 6]);
+    let too_large = vec![0; ShardLimits::default().turn.message_bytes as usize + 1];
+    for message in &mut batch.messages {
+        message.body = crate::Body::from(bytes::Bytes::from(too_large.clone()));
+    }
+    assert_eq!(bench.offer(&batch), (3, Some(codes::BUSY.to_owned())));
+    assert_eq!(bench.dead().len(), 3);
 }

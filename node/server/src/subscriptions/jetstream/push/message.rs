@@ -44,7 +44,7 @@ pub(super) async fn process(
     (stream, dedup_key): (&str, DedupKey),
     message: BusMessage,
 ) -> Result<(), GatewayError> {
-    let Some(StoredMessage { mark, message }) = &StoredMessage::delivered(message) else {
+    let Some(StoredMessage { mark, message }) = &StoredMessage::delivered(message, stream) else {
         tracing::warn!(worker = %name, stream, "ignoring a message that did not come from the stream");
         return Ok(());
     };

@@ -161,6 +161,8 @@ impl Listener<'_> {
                     "deliver_group": consumer.name,
                     "max_ack_pending": IN_FLIGHT,
                 });
+                let pulling = Consumer::pulling(self.gateway, self.name, self.stream);
+                let through = pulling.position_after_upgrade().await?.unwrap_or(through);
                 consumer.create(&stream, config, through).await?
             }
             known => known?,

@@ -7,9 +7,7 @@ use url::Url;
 
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
-use crate::image::{
-    Attributes, Class, Entries, Flags, HeapNode, Intrinsic, Key, Payload, Slot, Table,
-};
+use crate::image::{Attributes, Class, Entries, HeapNode, Intrinsic, Key, Payload, Slot, Table};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -34,15 +32,24 @@ const HEADER_UNITS_MAX: usize = 4096;
 /// The memory that a header is charged in addition to its name.
 const HEADER_BYTES: usize = 48;
 
-/// Lets an object select a secret as the value of a header. The compiler calls this for each such literal.
+/// Returns the checksum of the name in `{ secret: NAME }`. Its highest bit keeps it apart from the kinds of streams.
+fn secret_checksum(node: &HeapNode) -> Option<u32> {
+    let name = node.properties.get(&"secret".into())?.value.as_text()?;
+    let name = name.as_ascii().filter(|it| it.len() <= URL_UNITS_MAX)?;
+    Some(crc32fast::hash(name.as_bytes()) | 1 << 31)
+}
+
+/// Lets an object select a secret as the value of a header, until its name is changed. The compiler calls this for each such literal.
 fn mark_secret<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     let given = *argument(arguments, 0);
-    if let Some(object) = machine.node_of(&given, Class::Object) {
-        machine.node_mut(object).set_flag(Flags::NAMES_SECRET, true);
+    if let Some(object) = machine.node_of(&given, Class::Object)
+        && let Some(checksum) = secret_checksum(machine.node(object))
+    {
+        machine.node_mut(object).word = checksum;
     }
     Ok(given)
 }
@@ -53,8 +60,10 @@ fn is_marked_secret<'p>(
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     let object = machine.node_of(argument(arguments, 0), Class::Object);
-    let is_marked = object.is_some_and(|it| machine.node(it).has(Flags::NAMES_SECRET));
-    Ok(is_marked.into())
+    let node = object.map(|it| machine.node(it));
+    Ok(node
+        .is_some_and(|it| secret_checksum(it) == Some(it.word))
+        .into())
 }
 
 /// Returns the serialized form of a short ASCII URL without credentials.
