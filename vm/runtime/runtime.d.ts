@@ -101,8 +101,8 @@ interface Runtime {
   hmac(hash: string, key: BufferSource, data: BufferSource): ArrayBuffer;
   randomBytes(count: number): ArrayBuffer;
   randomUuid(): string;
-  /** The placeholders of the secrets that the script has named in a header. */
-  namedSecrets?: Set<string>;
+  /** Returns a placeholder for a secret that the script has named in a header. */
+  placeholderOf?(name: string): string;
   /** Tests whether a text is one of the program's variables. */
   isOwnPlaceholder?(text: string): boolean;
   /** The next request, if the runtime itself asks the node about a secret. */

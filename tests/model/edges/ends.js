@@ -54,6 +54,7 @@ const TIMERS = {
   bound: () => void setTimeout(post.bind(null, "remind"), 5000),
   finally: () => void sleep("5s").finally(() => post("unlock")),
   alert: () => Promise.race([get("fast"), new Promise((_, reject) => setTimeout(() => post("alert").then(reject), 5000))]),
+  listener: () => AbortSignal.timeout(5000).addEventListener("abort", () => post("release")),
   flag() {
     let isDue = false;
     setTimeout(() => (isDue = true), 5000);
@@ -66,6 +67,10 @@ const TIMERS = {
     setTimeout(() => reject(new FinalError(`too late at ${new Date().toISOString()}`)), 5000);
     get("fast").then(resolve, reject);
   }),
+  naming() {
+    const order = { id: 7, refund: () => post("refunds") };
+    return Promise.race([get("fast"), sleep("1h").then(() => Promise.reject(new Error(`order ${order.id} is late`)))]);
+  },
   returning: () => Promise.race([get("fast"), sleep("1h").then(() => "too late")]),
   signal: () => get("fast", { signal: AbortSignal.timeout(5000) }),
   aborting() {

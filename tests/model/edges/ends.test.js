@@ -41,12 +41,12 @@ describe("work that nothing awaits", () => {
     }
   });
 
-  test.each(["interval", "callback", "sleep", "promise", "until", "reminder", "bound", "finally", "alert", "flag"])("code that waits for a timer is reported: %s", async form => {
+  test.each(["interval", "callback", "sleep", "promise", "until", "reminder", "bound", "finally", "alert", "listener", "flag"])("code that waits for a timer is reported: %s", async form => {
     const { worker } = await run(Idle, form, [], 1);
     expect([worker.result, worker.unresolved]).toEqual(["done", [expect.stringMatching(/^cut off at .*\.js:\d+.*waited for a timer/)]]);
   });
 
-  test.each(["throwing", "rejecting", "wrapping", "returning", "signal", "aborting", "cancelled"])("a timeout is not reported: %s", async form => {
+  test.each(["throwing", "rejecting", "wrapping", "naming", "returning", "signal", "aborting", "cancelled"])("a timeout is not reported: %s", async form => {
     const { worker } = await run(Idle, form, [], 1);
     expect([worker.result, worker.unresolved]).toEqual(["done", []]);
   });

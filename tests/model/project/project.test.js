@@ -76,6 +76,8 @@ test("a caller's text cannot stand for a secret", async () => {
 test("only a literal of the script selects a secret", async () => {
   await shop.answer("Http", () => ({ status: 200 }));
   const { remote } = shop.get("Customer", "ann");
+  expect(await remote.copy()).toBe(200);
+  await expect(remote.notify("Bearer troupe_secret_0_3_sms")).rejects.toThrow("placeholder");
   for (const client of ["fetch", "call"]) {
     expect(await remote.forward(client)).toBe(200);
     await expect(remote.forward(client, { key: { secret: "sms" } })).rejects.toThrow("unchanged literal");

@@ -42,6 +42,7 @@ export const Renewal = workflow(class {
   totals = {};
   queue = new Queue();
   client = new Client();
+  clients = new Queue([new Client(), new Client()]);
 
   async run(form) {
     const changes = {
@@ -52,6 +53,7 @@ export const Renewal = workflow(class {
       iterator: () => this.items.next(),
       packageFunction: () => add(this.totals, "eur", 5),
       packageObject: () => this.queue.take(),
+      queueOfClients: () => this.clients.take(),
       moduleData: () => add(TOTALS, "eur", 5),
       objectLater: () => Promise.resolve().then(this.queue.take.bind(this.queue)),
       packageLater: () => addLater(this.totals, "eur", 5),

@@ -14,7 +14,7 @@ test("a function stops before it replaces a write that has lost a race", async (
   expect([worker.error.code, paths(requests)]).toEqual(["E0364", ["slow"]]);
 });
 
-const CHANGES = ["taken", "takenPrivately", "hash", "query", "iterator", "packageFunction", "packageObject", "moduleData"];
+const CHANGES = ["taken", "takenPrivately", "hash", "query", "iterator", "packageFunction", "packageObject", "queueOfClients", "moduleData"];
 
 test.each(CHANGES)("a function does not run again after this change: %s", async form => {
   const { worker } = await run(Renewal, form, [503, 401]);

@@ -8,7 +8,7 @@ export const expected = {
   elapsed: 1,
   event: ["boom", 3],
   quota: ["QuotaExceededError", 22, 5],
-  secret: "Bearer troupe_secret_0_6_vendor",
+  secret: "Bearer TAG_troupe_secret_33_6_vendor",
   boundaries: 2,
   loaded: [true, 0],
 };
@@ -46,7 +46,7 @@ export async function work(pause) {
     elapsed: performance.now() - start,
     event: [event.message, event.lineno],
     quota: [quota.name, quota.code, quota.quota],
-    secret: [...new Headers({ authorization: { secret: "vendor", prefix: "Bearer " } }).values()][0],
+    secret: [...new Headers({ authorization: { secret: "vendor", prefix: "Bearer " } }).values()][0].replace(/[0-9a-f]{32}/, "TAG"),
     boundaries: new Set([firstType, formType("a"), formType("b")]).size,
     loaded: [aborted.aborted, file.lastModified],
   };

@@ -10,7 +10,17 @@ const PLACEHOLDER = /troupe_secret_(\d+)_(\d+)_([\w-]+)$/;
 const ENCODED_MARKERS = ["dHJvdXBlX3NlY3Jl", "cm91cGVfc2VjcmV0", "b3VwZV9zZWNyZXRf"];
 
 const isMarkedSecret = native("isMarkedSecret");
-const namedSecrets = (runtime.namedSecrets = new Set<string>());
+/** The placeholders of the secrets that the script has named in a header, and then read from it. */
+const namedSecrets = new Map<string, string>();
+
+runtime.placeholderOf = function placeholderOf(name: string): string {
+  if (!namedSecrets.has(name)) {
+    // A caller cannot guess this tag. It is drawn outside steps, whose tries must each draw the same values.
+    const tag = `${runtime.runIn(undefined as never, () => runtime.randomUuid()).replaceAll("-", "")}_`;
+    namedSecrets.set(name, `${tag}${MARKER}${tag.length}_${name.length}_${name}`);
+  }
+  return namedSecrets.get(name)!;
+};
 
 function digestOf(text: string): string {
   return runtime.encodeBase64(runtime.digest("SHA-256", runtime.encodeUtf8(text)));
@@ -40,7 +50,7 @@ function checkHeaders(headers: unknown): void {
     }
     if (typeof value !== "string") continue;
     const basic = value.slice(0, 6).toLowerCase() === "basic " && runtime.decodeBase64(value.slice(6));
-    if (hasOther(basic ? runtime.decodeUtf8(basic).text : value, () => [...ownPlaceholders(), ...namedSecrets])) {
+    if (hasOther(basic ? runtime.decodeUtf8(basic).text : value, () => [...ownPlaceholders(), ...namedSecrets.values()])) {
       throw new FinalError("a header has the placeholder of a secret that does not come from `process.env`");
     }
   }

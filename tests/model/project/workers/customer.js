@@ -15,6 +15,10 @@ export const Customer = actor(class {
     return (await fetch("https://sms.example/", { headers })).status;
   }
 
+  copy() {
+    return this.notify(new Headers(OWN_HEADERS).get("key"));
+  }
+
   merge(client, options) {
     return this.forward(client, { key: Object.assign({ secret: "sms" }, options) });
   }

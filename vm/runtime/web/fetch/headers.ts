@@ -57,8 +57,7 @@ function headerValue(value: unknown): HeaderValue {
 /** A secret reads as its placeholder, which the node also replaces, so that a copy of the header works. */
 function textOf(value: HeaderValue): string {
   if (typeof value === "string") return value;
-  const placeholder = `troupe_secret_0_${value.secret.length}_${value.secret}`;
-  runtime.namedSecrets?.add(placeholder);
+  const placeholder = runtime.placeholderOf?.(value.secret) ?? "[secret]";
   return `${value.prefix ?? ""}${placeholder}`;
 }
 

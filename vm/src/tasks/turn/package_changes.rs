@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Scheduler;
-use super::reach::{Reach, Search};
+use super::reach::{Goal, Reach, Search};
 use super::tries::property;
 use super::writes::{Write, is_own};
 use js::builtins::standard::REALM;
@@ -27,7 +27,8 @@ pub(super) fn is_of_package(machine: &Machine<'_>, function: FunctionIndex) -> b
     (machine.code.details(function)).is_some_and(|it| it.origin == FileOrigin::Package)
 }
 
-/// Returns whether a write only fills an empty property or variable. A built-in that changes an object defines its properties.
+/// Returns whether a write only fills a property or variable that is empty, or holds the function or marker of a lazy value. A
+/// built-in that changes an object defines its properties.
 pub(super) fn only_fills(machine: &Machine<'_>, write: &Write) -> bool {
     let node = machine.node(write.target);
     let old = match &write.key {
@@ -35,8 +36,11 @@ pub(super) fn only_fills(machine: &Machine<'_>, write: &Write) -> bool {
         Some(key) => node.properties.get(key).map(|it| &it.value),
         None => return node.class == Class::Object && !write.is_computed,
     };
-    node.class != Class::Array
-        && matches!(old, None | Some(Slot::Undefined | Slot::Null | Slot::Empty))
+    let is_empty = match old {
+        None | Some(Slot::Undefined | Slot::Null | Slot::Empty | Slot::Symbol(_)) => true,
+        Some(value) => (value.as_node()).is_some_and(|it| machine.node(it).class == Class::Closure),
+    };
+    is_empty && node.class != Class::Array
 }
 
 /// A call of a package by the script.
@@ -149,9 +153,9 @@ impl<'p> Scheduler<'_, 'p> {
             && let Some(object) = objects.pop()
         {
             let parts = data_from(machine, vec![object], outside);
-            let mut search = Search::new(machine, false);
+            let mut search = Search::new(machine, Goal::Client);
             found = changed.iter().find(|(id, _)| parts.contains(id));
-            found = found.filter(|_| search.from(object) != Reach::Effect);
+            found = found.filter(|_| search.in_code_of(machine.node(object)) != Reach::Effect);
             if !machine.scan(parts.len() + search.work) {
                 break;
             }

@@ -1,8 +1,8 @@
 //! Decides whether code can reach a request or a message, without running it.
 //!
 //! A function can have an effect only through the values that it refers to. The search follows those references, through the heap
-//! and through the variables and globals that its instructions name, until it meets a function of the scheduler. It errs on one side
-//! only: it may find an effect that no execution has.
+//! and through the variables and globals that its instructions name, until it meets a function of the scheduler. A search for
+//! possible effects may find one that no execution has. A search for a client counts only the functions that it is certain of.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -36,10 +36,17 @@ pub(super) enum Reach {
     Unknown,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// Anything that the code might do, so access to the global object counts.
+    PossibleEffect,
+    /// The requests of a package's own code, without the script's functions.
+    Client,
+}
+
 pub(super) struct Search<'m, 'p> {
     machine: &'m Machine<'p>,
-    /// Whether the script's own functions are followed.
-    includes_own_code: bool,
+    goal: Goal,
     nodes: BTreeSet<u32>,
     functions: BTreeSet<u32>,
     unread: VecDeque<HeapId>,
@@ -50,10 +57,10 @@ pub(super) struct Search<'m, 'p> {
 }
 
 impl<'m, 'p> Search<'m, 'p> {
-    pub(super) fn new(machine: &'m Machine<'p>, includes_own_code: bool) -> Self {
+    pub(super) fn new(machine: &'m Machine<'p>, goal: Goal) -> Self {
         Search {
             machine,
-            includes_own_code,
+            goal,
             nodes: BTreeSet::new(),
             functions: BTreeSet::new(),
             unread: VecDeque::new(),
@@ -67,6 +74,19 @@ impl<'m, 'p> Search<'m, 'p> {
     pub(super) fn from(&mut self, start: HeapId) -> Reach {
         self.offset = None;
         self.unread.push_back(start);
+        self.run()
+    }
+
+    /// Searches the code of a function, or of an object's class, but not the values that it holds.
+    pub(super) fn in_code_of(&mut self, object: &HeapNode) -> Reach {
+        match object.class {
+            Class::Closure => self.read_function(FunctionIndex(object.word)),
+            _ => self.unread.extend(object.prototype),
+        }
+        self.run()
+    }
+
+    fn run(&mut self) -> Reach {
         while !self.has_effect {
             let Some(id) = self.unread.pop_front() else {
                 return Reach::Nothing;
@@ -98,9 +118,10 @@ impl<'m, 'p> Search<'m, 'p> {
                 let name = node.slot(0).as_text().and_then(|it| it.as_ascii());
                 self.has_effect |= name.is_some_and(|it| !WAITS.contains(&it));
             }
-            _ if id == Intrinsic::GlobalObject.id() || id == Intrinsic::Api.id() => {
-                self.has_effect = true
+            _ if id == Intrinsic::GlobalObject.id() => {
+                self.has_effect |= self.goal == Goal::PossibleEffect
             }
+            _ if id == Intrinsic::Api.id() => self.has_effect = true,
             _ if is_built_in => {}
             Class::Scope | Class::Wait => {}
             Class::Promise if node.word == promise::PENDING => {
@@ -119,13 +140,22 @@ impl<'m, 'p> Search<'m, 'p> {
 
     fn visit_closure(&mut self, closure: &'m HeapNode) {
         let function = FunctionIndex(closure.word);
-        if is_own(self.machine, function) && !self.includes_own_code {
+        if is_own(self.machine, function) && self.goal == Goal::Client {
             return;
         }
         self.note_location(function, 0);
         self.read_function(function);
         if self.origin(function) != Some(FileOrigin::Runtime) {
-            return closure.for_each_reference(|it| self.unread.push_back(it));
+            // A class has its methods and its parent there.
+            closure.for_each_reference(|it| {
+                let is_capture = closure
+                    .slots
+                    .iter()
+                    .any(|slot| slot.reference() == Some(it));
+                self.unread.extend((!is_capture).then_some(it));
+            });
+            let instructions = &self.machine.code.function(function).instructions;
+            return self.follow_variables(instructions, closure, &[]);
         }
         // The records of the runtime lead to every step, whereas its wrappers only pass control to functions and promises.
         for capture in closure.slots.iter().filter_map(Slot::reference) {
@@ -134,7 +164,9 @@ impl<'m, 'p> Search<'m, 'p> {
                 Class::Variable => variable.slot(0).reference(),
                 _ => Some(capture),
             };
-            let is_record = |it: &HeapId| self.machine.node(*it).class == Class::Object;
+            let is_record = |it: &HeapId| {
+                self.machine.node(*it).prototype == Some(Intrinsic::ObjectPrototype.id())
+            };
             self.unread.extend(value.filter(|it| !is_record(it)));
         }
     }
@@ -149,7 +181,7 @@ impl<'m, 'p> Search<'m, 'p> {
         let function = FunctionIndex(closure.word);
         let origin = self.origin(function);
         if origin == Some(FileOrigin::Runtime)
-            || (origin == Some(FileOrigin::Script) && !self.includes_own_code)
+            || (origin == Some(FileOrigin::Script) && self.goal == Goal::Client)
         {
             return;
         }
@@ -164,31 +196,85 @@ impl<'m, 'p> Search<'m, 'p> {
             .any(|it| it.target().is_some_and(|to| to < call.word));
         let rest = if is_in_loop { all } else { rest };
         self.read(function, rest);
-        let register = |at: u16| call.slot(coroutine::REGISTERS + usize::from(at));
-        let operands = call
-            .slots
-            .iter()
-            .skip(coroutine::REGISTERS + usize::from(slots));
-        operands.for_each(|it| self.add(it));
-        for instruction in rest {
+        let mut registers: Vec<&Slot> = call.slots.iter().skip(coroutine::REGISTERS).collect();
+        let operands = registers.split_off(registers.len().min(slots.into()));
+        operands.into_iter().for_each(|it| self.add(it));
+        self.follow_variables(rest, closure, &registers);
+    }
+
+    /// Follows the captured and local variables that some instructions read.
+    fn follow_variables(
+        &mut self,
+        instructions: &[Instruction],
+        closure: &HeapNode,
+        locals: &[&Slot],
+    ) {
+        self.work += instructions.len();
+        let local = |at: u16| locals.get(usize::from(at)).copied();
+        for (at, instruction) in instructions.iter().enumerate() {
+            let next_key = match instructions.get(at + 1) {
+                Some(Instruction::GetProperty(key)) => Some(*key),
+                _ => None,
+            };
             match *instruction {
                 Instruction::GetSlot(slot)
                 | Instruction::GetSlotChecked { slot, .. }
-                | Instruction::GetSlotProperty { slot, .. }
                 | Instruction::GetCell { slot, .. }
-                | Instruction::IterateNext { slot, .. }
-                    if slot < slots =>
-                {
-                    self.add(register(slot))
+                | Instruction::IterateNext { slot, .. } => self.follow(local(slot), next_key),
+                Instruction::GetSlotProperty { slot, key } => self.follow(local(slot), Some(key)),
+                Instruction::GetCapture { capture, .. } => {
+                    self.follow(Some(closure.slot(capture.into())), next_key)
                 }
-                Instruction::GetCapture { capture, .. } => self.add(closure.slot(capture.into())),
                 // An inner function can capture any of them.
                 Instruction::Closure(_) => {
-                    (0..slots).for_each(|it| self.add(register(it)));
-                    closure.slots.iter().for_each(|it| self.add(it));
+                    (locals.iter().copied().chain(closure.slots.iter()))
+                        .for_each(|it| self.add(it));
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// Follows a variable, or only the property that is read from it, as in `this.id`.
+    fn follow(&mut self, variable: Option<&Slot>, key: Option<u32>) {
+        let machine = self.machine;
+        let value =
+            variable
+                .and_then(Slot::reference)
+                .and_then(|id| match machine.node(id).class {
+                    Class::Variable => machine.node(id).slot(0).reference(),
+                    _ => Some(id),
+                });
+        let property = value
+            .zip(key)
+            .and_then(|(id, key)| self.own_property(id, key));
+        // A getter can use the whole object.
+        let is_data = |it: &&Slot| {
+            it.reference()
+                .is_none_or(|id| machine.node(id).class != Class::Accessor)
+        };
+        match property.filter(is_data) {
+            Some(property) => self.add(property),
+            None => self.unread.extend(value),
+        }
+    }
+
+    fn own_property(&self, object: HeapId, key: u32) -> Option<&'m Slot> {
+        let name: Slot = self.machine.code.keys.get(key as usize)?.clone().into();
+        Some(&self.machine.node(object).properties.get(&name)?.value)
+    }
+
+    /// Follows a global. If that is the global object, and a property is read from it at once, follows only that.
+    fn follow_global(&mut self, global: Option<HeapId>, next: Option<&Instruction>) {
+        let object = Intrinsic::GlobalObject.id();
+        match next {
+            Some(Instruction::GetProperty(key) | Instruction::GetMethod(key))
+                if global == Some(object) =>
+            {
+                self.unread
+                    .extend(self.own_property(object, *key).and_then(Slot::reference));
+            }
+            _ => self.unread.extend(global),
         }
     }
 
@@ -216,20 +302,22 @@ impl<'m, 'p> Search<'m, 'p> {
                         .extend(variables.get(index as usize).and_then(Slot::reference));
                 }
                 Instruction::GetGlobal(key) => {
-                    let globals = &machine.node(Intrinsic::GlobalObject.id()).properties;
-                    let name = code.keys.get(key as usize).map(|it| it.clone().into());
-                    let global = name.and_then(|it: Slot| globals.get(&it));
-                    self.unread
-                        .extend(global.and_then(|it| it.value.reference()));
+                    let global = self.own_property(Intrinsic::GlobalObject.id(), key);
+                    self.follow_global(global.and_then(Slot::reference), instructions.get(at + 1));
                 }
                 Instruction::Closure(inner) => self.read_function(FunctionIndex(inner)),
-                Instruction::CallNative { native, .. }
-                    if code
-                        .natives
-                        .get(native as usize)
-                        .is_some_and(|it| it == "#runtime") =>
-                {
-                    self.has_effect |= self.is_effect_of_runtime(function, &instructions[at + 1..]);
+                Instruction::CallNative { native, .. } => {
+                    match code.natives.get(native as usize).map(String::as_str) {
+                        Some("#runtime") => {
+                            self.has_effect |=
+                                self.is_effect_of_runtime(function, &instructions[at + 1..])
+                        }
+                        Some("#global") => self.follow_global(
+                            Some(Intrinsic::GlobalObject.id()),
+                            instructions.get(at + 1),
+                        ),
+                        _ => {}
+                    }
                 }
                 _ => {}
             }

@@ -154,8 +154,8 @@ fn a_request_for_another_shard_is_rejected_without_a_state_change() {
     assert_eq!(bench.shard.state_hash(), hash);
 }
 
-#[test]
-fn a_full_mailbox_rejects_clients_but_not_workers() {
+/// Returns a shard in which `Counter/a` takes no message for a second, and is busy with two.
+fn with_sleeping_counter() -> Bench {
     let mut bench = Bench::new();
     let limits = ShardLimits {
         mailbox_soft: 2,
@@ -163,6 +163,12 @@ fn a_full_mailbox_rejects_clients_but_not_workers() {
     };
     bench.one(Command::Configure(Box::new(limits)));
     bench.send("Counter/a", &[Do::Delay(1000, vec![])]);
+    bench
+}
+
+#[test]
+fn a_full_mailbox_rejects_clients_but_not_workers() {
+    let mut bench = with_sleeping_counter();
     for _ in 0..2 {
         let waiting = receipt(bench.send("Counter/a", &[Do::Add(1)]));
         assert_eq!(waiting.progress, Progress::Queued);

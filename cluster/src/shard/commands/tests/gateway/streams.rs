@@ -59,13 +59,7 @@ impl Bench {
 
 #[test]
 fn a_batch_stops_at_a_busy_mailbox_and_may_be_repeated() {
-    let mut bench = Bench::new();
-    let limits = ShardLimits {
-        mailbox_soft: 2,
-        ..ShardLimits::default()
-    };
-    bench.one(Command::Configure(Box::new(limits)));
-    bench.send("Counter/a", &[Do::Delay(1000, vec![])]);
+    let mut bench = with_sleeping_counter();
     let first = bench.batch(1, 0, &[1, 2, 4]);
     for _ in 0..2 {
         assert_eq!(bench.offer(&first), (2, Some(codes::BUSY.to_owned())));
