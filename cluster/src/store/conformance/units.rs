@@ -119,12 +119,15 @@ pub fn a_removed_group_is_closed_and_empty(subject: &mut impl Subject) {
     store.commit(2).unwrap();
     let reader = store.reader();
     let view = store.reader().view().unwrap();
+    // The store may have flushed the second commit by itself.
+    let viewed = content(&*view);
+    assert_eq!(viewed[0], pair("flushed", "1"));
     subject.stores().remove(GROUP).unwrap();
     let closed = Err(StoreError::Closed { group: GROUP });
     assert_eq!(store.commit(3), closed);
     assert_eq!(store.flush(), closed);
     assert_eq!(reader.get(b"flushed"), closed.map(|()| None));
-    assert_eq!(content(&*view), vec![pair("flushed", "1")], "views stay");
+    assert_eq!(content(&*view), viewed, "views stay");
     drop(view);
 
     let mut reopened = subject.stores().open(GROUP).unwrap();

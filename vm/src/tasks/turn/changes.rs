@@ -1,10 +1,12 @@
 //! Records whether the function of a step has changed data that is older than its try, because another try would change it again.
 //!
-//! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. `package_changes.rs` decides which
+//! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. `packages.rs` decides which
 //! changes by a package count. Nothing here is charged, because stored programs run it too.
 
+mod packages;
+
+use self::packages::{CHANGED, FILLED, OwnCall, is_of_package, only_fills};
 use super::methods::{keep_original, originals_of};
-use super::package_changes::{CHANGED, FILLED, OwnCall, is_of_package, only_fills};
 use super::tries::property;
 use super::writes::{Write, frames_of_built_in, is_data, is_own, method_of, scopes_from};
 use crate::program::Program;

@@ -21,7 +21,6 @@ mod module_timers;
 mod operations;
 mod operator;
 mod options;
-mod package_changes;
 mod pruning;
 mod randomness;
 mod reach;

@@ -110,16 +110,13 @@ fn a_batch_ends_with_the_budget_of_its_command() {
 #[test]
 fn a_stream_waits_before_its_dead_letters_would_be_evicted() {
     let mut bench = Bench::new();
-    let dead_letters = 4;
-    bench.one(Command::Configure(Box::new(ShardLimits {
-        dead_letters,
+    let mut limits = ShardLimits {
+        dead_letters: 4,
         ..ShardLimits::default()
-    })));
-    let mut batch = bench.batch(1, 0, &[1, 2, 3, 4, 5, 6]);
-    let too_large = vec![0; ShardLimits::default().turn.message_bytes as usize + 1];
-    for message in &mut batch.messages {
-        message.body = crate::Body::from(bytes::Bytes::from(too_large.clone()));
-    }
+    };
+    limits.turn.message_bytes = 1;
+    bench.one(Command::Configure(Box::new(limits)));
+    let batch = bench.batch(1, 0, &[1, 2, 3, 4, 5, 6]);
     assert_eq!(bench.offer(&batch), (3, Some(codes::BUSY.to_owned())));
     assert_eq!(bench.dead().len(), 3);
 }

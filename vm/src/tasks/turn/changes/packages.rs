@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Scheduler;
-use super::reach::{Goal, Reach, Search};
-use super::tries::property;
-use super::writes::{Write, is_own};
+use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::reach::{Goal, Reach, Search};
+use crate::tasks::turn::tries::property;
+use crate::tasks::turn::writes::{Write, is_own};
 use js::builtins::standard::REALM;
 use js::bytecode::Instruction;
 use js::bytecode::standard::FileOrigin;
@@ -120,7 +120,7 @@ fn locations(machine: &Machine<'_>, record: Option<HeapId>, name: &str) -> BTree
 
 impl<'p> Scheduler<'_, 'p> {
     /// Implements the operation `packageChange`.
-    pub(super) fn package_change(
+    pub(in crate::tasks::turn) fn package_change(
         &mut self,
         current: Option<HeapId>,
         body: Option<HeapId>,
