@@ -17,7 +17,7 @@ async function read(answers, input = {}) {
 const INTERRUPTED = ["TypeError", "terminated", "E-http-connection", true, expect.any(String)];
 
 test("a request leaves out reserved headers and foreign options", async () => {
-  const headers = { Host: "a", traceparent: "b", Authorization: { secret: "key", prefix: "Bearer " } };
+  const headers = { Host: "a", traceparent: "b", Authorization: "Bearer key" };
   const sender = new Sender({ input: { body: "hi", options: { headers, retry: { limit: 2 }, timeout: false } } });
   await sender.answer(Http, request => ({ body: request }));
   expect(sender.result).toEqual({
