@@ -119,7 +119,7 @@ impl<'m, 'p> Search<'m, 'p> {
                 self.has_effect |= name.is_some_and(|it| !WAITS.contains(&it));
             }
             _ if id == Intrinsic::GlobalObject.id() => {
-                self.has_effect |= self.goal == Goal::PossibleEffect
+                self.has_effect |= self.goal == Goal::PossibleEffect;
             }
             _ if id == Intrinsic::Api.id() => self.has_effect = true,
             _ if is_built_in => {}
@@ -131,7 +131,7 @@ impl<'m, 'p> Search<'m, 'p> {
                     .for_each(|it| self.add(it));
             }
             Class::AsyncCall | Class::AsyncGenerator | Class::Generator => {
-                self.visit_suspended(node)
+                self.visit_suspended(node);
             }
             Class::Closure => self.visit_closure(node),
             _ => node.for_each_reference(|it| self.unread.push_back(it)),
@@ -223,7 +223,7 @@ impl<'m, 'p> Search<'m, 'p> {
                 | Instruction::IterateNext { slot, .. } => self.follow(local(slot), next_key),
                 Instruction::GetSlotProperty { slot, key } => self.follow(local(slot), Some(key)),
                 Instruction::GetCapture { capture, .. } => {
-                    self.follow(Some(closure.slot(capture.into())), next_key)
+                    self.follow(Some(closure.slot(capture.into())), next_key);
                 }
                 // An inner function can capture any of them.
                 Instruction::Closure(_) => {
@@ -310,7 +310,7 @@ impl<'m, 'p> Search<'m, 'p> {
                     match code.natives.get(native as usize).map(String::as_str) {
                         Some("#runtime") => {
                             self.has_effect |=
-                                self.is_effect_of_runtime(function, &instructions[at + 1..])
+                                self.is_effect_of_runtime(function, &instructions[at + 1..]);
                         }
                         Some("#global") => self.follow_global(
                             Some(Intrinsic::GlobalObject.id()),

@@ -78,7 +78,7 @@ pub(super) async fn delete_consumer(gateway: Arc<Gateway>, name: Address, stream
     match deletion.await {
         Ok(()) | Err(StreamError::Gone(_)) => {}
         Err(error) => {
-            tracing::warn!(worker = %name, stream, %error, "cannot delete the worker's consumer")
+            tracing::warn!(worker = %name, stream, %error, "cannot delete the worker's consumer");
         }
     }
 }
