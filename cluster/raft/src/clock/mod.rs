@@ -4,6 +4,7 @@
 //! at most `clock_ahead_max_ms` ahead of the median of their clocks. A single node uses its own clock. All of these
 //! are [`steady`] clocks, which ignore large steps.
 
+pub(crate) mod ignored_step;
 pub mod peers;
 pub mod slew;
 mod steady;
@@ -94,6 +95,12 @@ impl NodeTime {
             is_wrong: AtomicBool::new(false),
             test_clock: OnceLock::new(),
         })
+    }
+
+    /// Continues to ignore the step that the previous process ignored, unless the clock has been corrected.
+    pub(crate) fn ignore(&self, step: ignored_step::IgnoredStep) {
+        let machine = self.machine(self.clock.monotonic_nanos());
+        *self.steady.lock() = SteadyClock::new(machine - step.remaining(self.clock.unix_ms()));
     }
 
     /// Sets the source of the member list and the settings.

@@ -12,6 +12,7 @@ use super::config::Config;
 use super::error::StartError;
 use super::ports::Ports;
 use crate::clock::NodeTime;
+use crate::clock::ignored_step::IgnoredStep;
 use crate::heartbeat::{self, Flushes, HeartbeatListener, Process, Report};
 use crate::log::{Log, LogConfig, LogThreads};
 use crate::membership::discovery::Discovery;
@@ -36,6 +37,7 @@ pub(super) struct Prepared {
     pub(super) heartbeats: HeartbeatListener,
     pub(super) threads: LogThreads,
     pub(super) server: Server,
+    pub(super) ignored_step: Option<IgnoredStep>,
 }
 
 /// Loads the identity, opens the log, and starts receiving heartbeats and raft messages.
@@ -70,6 +72,10 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let silent_after = Duration::from_millis(config.cluster_limits.silent_ms);
     let clock = Arc::clone(&ports.clock);
     let time = NodeTime::new(clock, identity.node, silent_after);
+    let ignored_step = IgnoredStep::load(&*ports.identity_disk).map_err(IdentityError::Io)?;
+    if let Some(step) = ignored_step {
+        time.ignore(step);
+    }
     if let Some(clock) = &config.test_clock {
         time.use_test_clock(Arc::clone(clock));
     }
@@ -90,6 +96,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         threads,
         heartbeats,
         server,
+        ignored_step,
     })
 }
 

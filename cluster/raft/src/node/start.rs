@@ -18,6 +18,7 @@ use super::prepare::prepare;
 use super::recovery::{RecoveryError, SystemRecovery};
 use super::requests::RequestHandler;
 use super::tasks::{Running, Tasks};
+use crate::clock::ignored_step;
 use crate::membership::discovery::{Bootstrap, Discovery};
 use crate::membership::join::{self, JoinMode, Joining};
 use crate::membership::{announce, incarnation};
@@ -58,6 +59,11 @@ pub(super) async fn start(
         threads: prepared.threads,
         flush_marks: Arc::clone(&prepared.network.flush_marks),
     };
+    running.tasks.spawn(ignored_step::keep(
+        Arc::clone(router.board.time()),
+        Arc::clone(&ports.identity_disk),
+        prepared.ignored_step,
+    ));
     match serve(&config, ports, &parts, &mut running.tasks).await {
         Ok(()) => Ok((parts, running)),
         // Close everything, or another start in this process could not open the stores.

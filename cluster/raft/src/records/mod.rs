@@ -6,3 +6,4 @@ pub(crate) mod file;
 pub mod identity;
 pub mod incarnations;
 pub mod quarantine;
+pub(crate) mod record_files;

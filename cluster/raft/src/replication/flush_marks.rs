@@ -13,12 +13,12 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::record_files;
 use super::repairs::Repairs;
 use crate::heartbeat::{FlushMark, Flushes, Remembered, Report};
 use crate::log::Log;
 use crate::ports::blocking;
 use crate::ports::disk::Disk;
+use crate::records::record_files;
 use crate::types::NodeId;
 
 const FILE: &str = "peers";

@@ -14,7 +14,6 @@ pub(crate) mod lease_guard;
 pub mod leases;
 pub mod messages;
 mod quorum;
-mod record_files;
 pub(crate) mod release;
 pub mod repairs;
 mod resumption;

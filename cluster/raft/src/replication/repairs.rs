@@ -19,10 +19,10 @@ use tokio::time::Instant;
 use tracing::Span;
 
 use super::messages::ReplicaAddress;
-use super::record_files;
 use crate::errors::group_name;
 use crate::operation::{Operation, OperationKind};
 use crate::ports::disk::Disk;
+use crate::records::record_files;
 use crate::rpc::encoding::{WireLogId, WireVote};
 use crate::types::{LogId, NodeId, Problem, Vote};
 pub(crate) use restores::Confirmation;

@@ -270,3 +270,26 @@ async fn two_nodes_that_restart_with_wrong_clocks_wait_for_the_running_one() {
     fires_in_time(&second, 101, &beside(worker, 0), 400).await;
     assert!(!fired(&second, worker).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_restart_of_a_single_node_does_not_confirm_a_step() {
+    let network = MemoryNetwork::default();
+    let clock = Arc::new(SetClock::default());
+    let mut machine = Machine::new(&network, 1);
+    machine.set_clock(Arc::clone(&clock) as Arc<dyn Clock>);
+    let node = machine.start(quick(1, Discovery::Alone)).await.unwrap();
+    assert!(node.wait_ready(TIMEOUT).await);
+    deploy(&node, SHARDS).await;
+    let worker = &workers()[0];
+    delay(&node, 1, worker, 600_000).await;
+    clock.set_ahead(365 * 24 * HOUR_MS);
+    fires_in_time(&node, 2, &beside(worker, 0), 1_000).await;
+    node.shutdown().await;
+    drop(node);
+
+    let node = machine.start(quick(1, Discovery::Alone)).await.unwrap();
+    assert!(node.wait_ready(TIMEOUT).await);
+    fires_in_time(&node, 3, &beside(worker, 1), 400).await;
+    assert!(!fired(&node, worker).await);
+    assert!(node.problems().iter().any(|it| it.kind == "clock"));
+}

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 use super::{KIND, LOG_REVERTED, REPORTED_FOR, Repair, Repairs, State};
 use crate::errors::group_name;
 use crate::ports::disk::Disk;
+use crate::records::record_files;
 use crate::replication::messages::ReplicaAddress;
-use crate::replication::record_files;
 use crate::types::{LogId, NodeId, Problem};
 
 const FILE: &str = "restores";

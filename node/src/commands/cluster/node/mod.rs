@@ -23,9 +23,21 @@ pub(in crate::commands) fn run(arguments: &NodeArguments) -> anyhow::Result<()> 
     crate::commands::runtime()?.block_on(async {
         // Log rotation and closing terminals send this. Without a handler, it would end the node at once.
         let _hangup = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup())?;
-        let (buses, direct) = buses::connect(&config).await?;
-        let node = Node::start(&config, buses).await?;
-        let signal = crate::commands::signal();
+        let mut signal = std::pin::pin!(crate::commands::signal());
+        let start = async {
+            let (buses, direct) = buses::connect(&config).await?;
+            anyhow::Ok((Node::start(&config, buses).await?, direct))
+        };
+        let (node, direct) = tokio::select! {
+            started = start => started?,
+            signal = &mut signal => {
+                signal?;
+                tracing::info!("stopped before it had started");
+                telemetry::flush_logs();
+                // The runtime would wait for the threads of the unfinished start.
+                std::process::exit(0);
+            }
+        };
         tracing::info!(
             name = %config.name, cluster = %config.cluster, http = %node.http,
             bus = %transport_nats::redact_urls(&config.bus), direct = direct.as_ref().map(Direct::address), "node started"

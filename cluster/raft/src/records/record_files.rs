@@ -5,12 +5,12 @@ use std::io;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::file;
 use crate::ports::disk::Disk;
-use crate::records::file;
 use crate::rpc::encoding;
 
 /// Replaces a file atomically. The change is durable once the directory is synced.
-pub(super) fn write<T: Serialize>(disk: &dyn Disk, name: &str, record: &T) -> io::Result<()> {
+pub(crate) fn write<T: Serialize>(disk: &dyn Disk, name: &str, record: &T) -> io::Result<()> {
     let record = encoding::encode(record);
     file::write(
         disk,
@@ -20,7 +20,7 @@ pub(super) fn write<T: Serialize>(disk: &dyn Disk, name: &str, record: &T) -> io
 }
 
 /// Returns `None` if there is no file.
-pub(super) fn read<T: DeserializeOwned>(disk: &dyn Disk, name: &str) -> io::Result<Option<T>> {
+pub(crate) fn read<T: DeserializeOwned>(disk: &dyn Disk, name: &str) -> io::Result<Option<T>> {
     let bytes = match file::read(disk, name) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         other => other?,
