@@ -132,6 +132,12 @@ pub(crate) fn is_retention_timer(key: &[u8]) -> bool {
 /// The number of dead letters that were removed out of order.
 pub(crate) const DEAD_LETTER_GAPS: [u8; 2] = [META, DEAD_LETTER];
 
+/// The number of dead letters of each worker.
+const DEAD_LETTER_COUNTS: [u8; 2] = [META, b'X'];
+
+/// The ranges of times at which each schedule has started its runs.
+const STARTED_TIMES: [u8; 2] = [META, b't'];
+
 /// The end of a group's range, stored with its first shard once the group has split.
 pub(crate) const GROUP_END: [u8; 1] = [b'0'];
 
@@ -575,6 +581,17 @@ pub(crate) fn output(slot: u64, number: u64) -> Vec<u8> {
 
 pub(crate) fn dead_letter(number: u64) -> Vec<u8> {
     Key::new(DEAD_LETTER).number(number).0
+}
+
+pub(crate) fn dead_letter_count(worker: &Address) -> Vec<u8> {
+    let key = Key(DEAD_LETTER_COUNTS.to_vec());
+    key.address(&worker.without_key()).0
+}
+
+/// The key of the range of a schedule's started times that ends at `last_ms`.
+pub(crate) fn started_times(name: &Address, last_ms: u64) -> Vec<u8> {
+    let key = Key(STARTED_TIMES.to_vec()).address(&name.without_key());
+    key.number(last_ms).0
 }
 
 pub(crate) fn service(address: &Address) -> Vec<u8> {

@@ -46,7 +46,7 @@ pub struct ShardLimits {
     /// How late a scheduled run may start before its time counts as missed, in milliseconds: a minute, which covers an
     /// election or a restart.
     pub schedule_grace_ms: u64,
-    /// The number of dead letters that a shard retains. The oldest is removed first.
+    /// The number of dead letters of one worker in a shard at which it accepts nothing from clients.
     pub dead_letters: u64,
     /// How long a message to an external service is retried, in milliseconds: a day.
     pub service_time_to_live_ms: u64,

@@ -71,7 +71,7 @@ pub use programs::{
 pub use receipts::{has_receipt, request_of_step};
 pub use resume::{ResumeFacts, resume_facts};
 pub use routes::route;
-pub use schedules::{schedule_is_paused, scheduled_run};
+pub use schedules::{has_started, schedule_is_paused, scheduled_run};
 pub use services::{
     OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, gates, open_requests,
     requests_waiting, service_backlog,

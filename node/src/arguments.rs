@@ -130,7 +130,7 @@ pub enum Command {
     Message(MessageArguments),
     /// End an instance, or all instances of a worker, at once, without undoing completed saga steps
     #[command(after_help = help::KILL)]
-    Kill(TargetArguments),
+    Kill(KillArguments),
     /// End an instance after undoing (compensating) the completed steps of its sagas
     #[command(after_help = help::CANCEL)]
     Cancel(CancelArguments),
@@ -556,6 +556,16 @@ pub struct TargetArguments {
     /// Apply to every instance of the worker NAME, and to the messages and start requests still queued for it
     #[arg(long)]
     pub all: bool,
+}
+
+/// `troupe kill`
+#[derive(Debug, Args)]
+pub struct KillArguments {
+    #[command(flatten)]
+    pub target: TargetArguments,
+    /// Do not ask before the fields of an actor, or all instances of a worker, are lost
+    #[arg(long)]
+    pub yes: bool,
 }
 
 /// `troupe get`

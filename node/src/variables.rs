@@ -94,8 +94,8 @@ impl Variables {
         if let Some(path) = &arguments.env_file {
             let bytes =
                 std::fs::read(path).with_context(|| format!("cannot read `{}`", path.display()))?;
-            let text =
-                vm::data::decode_text(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes));
+            let text = vm::data::decode_text(&bytes)
+                .with_context(|| format!("cannot read `{}`", path.display()))?;
             let (values, mistakes) = env_file::parse(&text);
             variables.values = values;
             variables.mistakes = Vec::from_iter(

@@ -86,7 +86,7 @@ def crowd(cluster: Cluster) -> None:
             expect(cluster, node, probe, 200)
         print(f"the three probes took {time.monotonic() - start:.1f} s", flush=True)
         cluster.command("cluster", "status")
-        cluster.command("kill", "Waiter/1")
+        cluster.command("kill", "--yes", "Waiter/1")
 
 
 def slow_readers(cluster: Cluster) -> None:
@@ -121,7 +121,7 @@ def escape_full_disks(cluster: Cluster) -> Backup:
     cluster.command("call", "Hoarder/a", "fill")
     fill_disks(cluster)
     backup = back_up(cluster)
-    cluster.command("kill", "--all", "Hoarder")
+    cluster.command("kill", "--yes", "--all", "Hoarder")
     cluster.command("erase", "Hoarder/a", "--force")
     expect(cluster, cluster.nodes[0], "/v1/workers/Hoarder/instances/a", 404)
     cluster.command("quota", "set", "--stored-bytes", "20GiB")

@@ -165,7 +165,7 @@ class Drill:
     def stall_service(self) -> None:
         self.cluster.command("send", "Quote/unanswered", "{}")
         self.await_firing("calling a service without a process", TroupeServiceStalled=None)
-        self.cluster.command("kill", "Quote/unanswered")
+        self.cluster.command("kill", "--yes", "Quote/unanswered")
         self.await_quiet("killing the caller")
 
     def suspend_run(self) -> None:

@@ -287,7 +287,7 @@ class Drill:
         for node in self.nodes:
             node.kill()
             shutil.rmtree(node.data)
-        self.command("restore", self.testbed.directory / "second.backup", "--data", self.disk / "restored/data")
+        self.command("restore", "--resumed", self.testbed.directory / "second.backup", "--data", self.disk / "restored/data")
         self.nodes = [self.testbed.start_node(f"{self.disk.name}/restored", [self.troupe]).await_ready()]
         return "restored the incremental backup"
 

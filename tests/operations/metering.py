@@ -153,7 +153,7 @@ class Node:
             raise Failure(f"{probe.name} did not run: {text!r}")
         if is_divisible:
             # This also waits for the turn that is running, whose cost is not counted before it ends.
-            run(self.troupe, "kill", "--all", probe.worker, "--url", self.server.url)
+            run(self.troupe, "kill", "--yes", "--all", probe.worker, "--url", self.server.url)
         return time_per_limit()
 
 

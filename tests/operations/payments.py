@@ -151,7 +151,7 @@ def fix_and_resume(shop: Shop, orders: Sequence[int]) -> None:
 def replace_cluster(cluster: Cluster, backup: Path) -> None:
     while cluster.nodes:
         cluster.nodes.pop().kill()
-    run(cluster.troupe, "restore", backup, "--data", cluster.testbed.directory / "restored-1/data")
+    run(cluster.troupe, "restore", "--resumed", backup, "--data", cluster.testbed.directory / "restored-1/data")
     for number in (1, 2, 3):
         cluster.add(f"restored-{number}")
         until("the restored nodes to be ready", cluster.is_ready)

@@ -103,7 +103,7 @@ def restore(cluster: Cluster, transfers: Transfers, backup: Backup, count: int) 
     while cluster.nodes:
         cluster.nodes.pop().kill()
     data = cluster.testbed.directory / "restored/data"
-    run(cluster.troupe, "restore", backup.path, "--data", data, "--groups", str(count))
+    run(cluster.troupe, "restore", "--resumed", backup.path, "--data", data, "--groups", str(count))
     cluster.shared["expect"] = 1
     cluster.add("restored")
     settle(cluster, count)

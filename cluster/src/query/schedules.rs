@@ -21,6 +21,19 @@ pub fn scheduled_run(
     first.map(|(key, bytes)| decode(&key, &bytes)).transpose()
 }
 
+/// Returns whether the schedule has started a run for this time, even if that has expired since.
+pub fn has_started(
+    reader: &dyn StateRead,
+    name: &Address,
+    time_ms: u64,
+) -> Result<bool, QueryError> {
+    let [from, until] = [time_ms, u64::MAX].map(|last_ms| keys::started_times(name, last_ms));
+    match reader.scan(&from, Some(&until), 1)?.pop() {
+        Some((key, first)) => Ok(decode::<u64>(&key, &first)? <= time_ms),
+        None => Ok(false),
+    }
+}
+
 impl MissedTimes {
     /// Returns the latest scheduled times that started no run, oldest first.
     pub fn of(reader: &dyn StateRead, name: &Address) -> Result<Vec<MissedTimes>, QueryError> {

@@ -100,7 +100,7 @@ restore:
   # s3://BUCKET/PREFIX creates the cluster from the newest backup there. The URL of an object selects that backup.
   from: ""
   # Whether the restored cluster sends no requests until `troupe cluster resume`.
-  paused: false
+  paused: true
   # The age private key of an encrypted backup.
   identity:
     name: ""

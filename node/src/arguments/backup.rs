@@ -49,7 +49,7 @@ cannot share a name: stop the old cluster, or pass --cluster.
 Examples:
   troupe restore --check bank.backup
   troupe restore bank.backup --data ./node-1
-  troupe restore s3://backups/bank --paused --identity key.txt --data ./node-1
+  troupe restore s3://backups/bank --identity key.txt --data ./node-1
   troupe node --data ./node-1 --cluster bank --bus nats://127.0.0.1:4222")]
 pub struct RestoreArguments {
     /// Backup file, `-` for standard input, the s3:// URL of a backup, or s3://BUCKET/PREFIX for the newest one there
@@ -70,9 +70,12 @@ pub struct RestoreArguments {
     /// Succeed without restoring if the data directory already contains a node
     #[arg(long, conflicts_with_all = ["check", "list"])]
     pub if_empty: bool,
-    /// Send no requests and fire no timers until `troupe cluster resume`; `troupe cluster requests` lists what is held
+    /// Send no requests and fire no timers until `troupe cluster resume`, which is the default; `troupe cluster requests` lists what is held
     #[arg(long, conflicts_with_all = ["check", "list"])]
     pub paused: bool,
+    /// Send requests and fire timers as soon as the node starts, without a review
+    #[arg(long, conflicts_with_all = ["check", "list", "paused"])]
+    pub resumed: bool,
     /// Data directory of the new node; must be empty or not exist
     #[arg(long, env = "TROUPE_DATA", value_name = "DIR", default_value = "troupe-data", value_hint = ValueHint::DirPath, value_parser = super::path())]
     pub data: PathBuf,

@@ -14,7 +14,7 @@ pub enum ClusterCommand {
     },
     /// List the open requests to all services in all namespaces, such as those that a paused cluster holds
     Requests(super::backup::RequestsArguments),
-    /// End the pause of a cluster that was restored with --paused: send its requests, and then fire its timers
+    /// End the pause of a restored cluster: send its requests, and then fire its timers
     Resume(super::backup::EndPauseArguments),
     /// Transfer leadership of a shard's group to a node that has a replica of it
     Transfer(TransferArguments),

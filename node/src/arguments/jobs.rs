@@ -43,6 +43,9 @@ pub struct BatchArguments {
     /// Instances as `NAME/KEY`, instead of a filter
     #[arg(value_name = "INSTANCE", group = "target", conflicts_with_all = ["worker", "status", "labels", "since", "before", "key_prefix", "program", "code", "problem"])]
     pub instances: Vec<String>,
+    /// Do not ask before `kill`, `restart` or `erase`
+    #[arg(long)]
+    pub yes: bool,
     /// Select only instances of this worker
     #[arg(long, value_name = "NAME", group = "target")]
     pub worker: Option<String>,

@@ -48,4 +48,7 @@ pub struct RestartArguments {
     /// Restart a run of a stored program with unsafe rules, although the new run repeats its writes with new keys
     #[arg(long)]
     pub renew_keys: bool,
+    /// Do not ask before the new run repeats calls
+    #[arg(long)]
+    pub yes: bool,
 }

@@ -9,6 +9,7 @@ use crate::output;
 use instances::all_instances;
 
 mod cluster;
+mod confirmation;
 mod deploys;
 mod history;
 mod instances;
@@ -60,8 +61,7 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Send(arguments) => instances::send::run(arguments)?,
         Command::Call(arguments) => instances::call::run(arguments)?,
         Command::Message(arguments) => instances::message::run(arguments)?,
-        Command::Kill(target) if target.all => all_instances::kill(&target.instance)?,
-        Command::Kill(target) => instances::kill::run(&target.instance)?,
+        Command::Kill(arguments) => instances::kill::run(arguments)?,
         Command::Cancel(arguments) if arguments.all => all_instances::cancel(arguments)?,
         Command::Cancel(arguments) => instances::cancel::run(arguments)?,
         Command::Pause(target) if target.all => all_instances::pause(&target.instance)?,

@@ -120,8 +120,8 @@ pub fn table(heading: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
         .set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(heading.iter().map(|cell| cell.to_uppercase()));
     for row in rows {
-        // Escapes change the width of a cell.
-        table.add_row(row.iter().map(|cell| escape(cell).into_owned()));
+        // Escapes change the width of a cell, and a line feed in it would look like another row.
+        table.add_row(row.iter().map(|cell| escape(cell).replace('\n', "\\n")));
     }
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));

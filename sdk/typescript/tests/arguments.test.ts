@@ -70,8 +70,9 @@ test("data that resembles the context stays data, and a surplus argument is refu
   assert.throws(() => call("run: (a, b = 1, ctx) => ctx.key", [1, 2, { key: "data" }]), /expected 2 arguments, got 3/);
 });
 
-test("null selects a default value, because that is how a worker's undefined arrives", () => {
-  assert.deepEqual(call("run: (a, b = true, ctx) => [a, b, ctx.key]", [null, null, null]), [null, true, "K"]);
+test("null stays null, and a worker's undefined selects the default value", () => {
+  const { handle } = service("S", { run: (a: unknown = 1, b: unknown = 2, c: unknown = 3) => [a, b, c] });
+  assert.deepEqual(handle({ type: "run", args: [null, null, 0], omitted: [1] }, ctx), [null, 2, 0]);
 });
 
 test("a bound function is analysed like the function that it calls", () => {

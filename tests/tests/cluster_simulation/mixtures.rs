@@ -78,6 +78,8 @@ impl Mixture {
         if !self.kinds.has_old_copy {
             return;
         }
+        // A drain can leave a group with one voter, and an old copy of that one needs an operator's recovery.
+        world.operator.may_drain = false;
         let machine = self.random.below(NODES);
         let copy = world.machines[machine].copy();
         world.machines[machine].crash();

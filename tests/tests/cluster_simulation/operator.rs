@@ -25,6 +25,7 @@ pub(crate) struct Operator {
     enabled: bool,
     /// The number of replicas per shard.
     replicas: usize,
+    pub(crate) may_drain: bool,
 }
 
 impl Operator {
@@ -36,6 +37,7 @@ impl Operator {
             random,
             trace,
             replicas,
+            may_drain: true,
         }
     }
 
@@ -75,7 +77,7 @@ impl Operator {
             return self.move_replicas(members, &shards);
         }
         Some(match self.random.below(8) {
-            0 => SystemCommand::SetMemberState {
+            0 if self.may_drain => SystemCommand::SetMemberState {
                 node,
                 state: MemberState::Draining,
             },

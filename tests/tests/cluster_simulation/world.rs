@@ -75,7 +75,7 @@ pub(crate) struct World {
     pub(crate) has_diverged: bool,
     /// The machine whose shards get a bug when they open.
     diverging: Option<usize>,
-    operator: Operator,
+    pub(crate) operator: Operator,
     pub(crate) backups: Backups,
     network: Network,
     pub(crate) random: Random,

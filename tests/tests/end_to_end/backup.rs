@@ -161,7 +161,7 @@ fn restore(file: &Path, data: &Path, more: &[&str]) -> CommandOutput {
 /// Restores a backup and starts a node on it.
 fn restored(file: &Path, directory: &Path, cluster: &str, bus: &str) -> Node {
     let mut node = node("restored", directory, cluster, bus);
-    let done = restore(file, &node.data(), &["--cluster", cluster]);
+    let done = restore(file, &node.data(), &["--cluster", cluster, "--resumed"]);
     done.expect_code(0).prints(&["restored", cluster]);
     node.start();
     node.await_ready();
@@ -271,7 +271,7 @@ fn a_killed_restore_can_be_repeated_and_keeps_timers_and_idempotency_keys() {
     again.start();
     assert_eq!(again.await_exit().code(), Some(1));
     assert!(again.output().contains("E-restore-unfinished"));
-    restore(&file, &again.data(), &[]).expect_code(0);
+    restore(&file, &again.data(), &["--resumed"]).expect_code(0);
     again = node("restored", directory.path(), "test", "embedded");
     again.start();
     again.await_ready();

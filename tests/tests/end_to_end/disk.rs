@@ -89,7 +89,7 @@ fn an_operator_can_act_on_a_full_disk() {
     for command in [
         &["backup", "--to", backup.to_str().unwrap()][..],
         &["quota", "set", "--instances", "10"],
-        &["kill", "--all", "Counter"],
+        &["kill", "--yes", "--all", "Counter"],
         &["erase", "Counter/a", "--force"],
     ] {
         troupe(&[command, &["--url", url.as_str()][..]].concat()).expect_code(0);

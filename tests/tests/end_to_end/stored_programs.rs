@@ -161,8 +161,8 @@ fn a_restart_asks_before_it_repeats_a_write() {
 
     stored.deploy(ORDERS, &Value::Null).expect(200);
     for words in [
-        &["restart", "Receipt/1"][..],
-        &["batch", "restart", "Receipt/1"],
+        &["restart", "--yes", "Receipt/1"][..],
+        &["batch", "restart", "--yes", "Receipt/1"],
         &["migrate", "Receipt", "--restart"],
     ] {
         let output = stored.troupe(words).expect_code(1);
@@ -251,7 +251,9 @@ fn an_actor_without_attempts_left_finishes_its_method_on_its_stored_program() {
     let listed = stored.troupe(&["problems", "Customer"]).expect_code(0);
     listed.prints(&["unsafe rules", "deploy it again"]);
     // It waits in a concurrent method, which the new code could not continue.
-    stored.troupe(&["kill", "Customer/claimed"]).expect_code(0);
+    stored
+        .troupe(&["kill", "--yes", "Customer/claimed"])
+        .expect_code(0);
     stored.deploy(CUSTOMER, &Value::Null).expect(200);
     let before = stored.instance("Customer", "suspended");
     assert_eq!(before["error"]["code"], "E0361");

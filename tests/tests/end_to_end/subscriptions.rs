@@ -40,17 +40,17 @@ fn a_subject_message_reaches_the_instance_of_its_key_once() {
     let mut client = NatsClient::connect(cluster.bus().port());
     let node = cluster.nodes[0].http();
     await_listener(&mut client, &node, "orders.new");
-    for number in 1..=50 {
+    for number in 1..=400 {
         let order = json!({ "customer": "ann", "number": number });
         client.publish("orders.new.eu", None, &order.to_string());
     }
     client.publish("orders", None, r#"{"customer":"ann","number":99}"#);
     client.publish("orders.text", None, "no JSON");
     until("all published messages", TIMEOUT, || {
-        let all = received(&node, "ann").len() >= 50 && !received(&node, "unknown").is_empty();
+        let all = received(&node, "ann").len() >= 400 && !received(&node, "unknown").is_empty();
         all.then_some(())
     });
-    let expected: Vec<Value> = (1..=50).map(Value::from).collect();
+    let expected: Vec<Value> = (1..=400).map(Value::from).collect();
     assert_eq!(received(&node, "ann"), expected);
     assert_eq!(received(&node, "unknown"), ["no JSON"]);
     // The worker's `key` function throws on `null`. The publisher cannot be told, so the message becomes a dead letter.

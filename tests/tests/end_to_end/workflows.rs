@@ -21,6 +21,7 @@ mod methods;
 mod moves;
 mod reverts;
 mod stuck;
+mod surprises;
 mod waiting;
 
 const SHOP: &str =

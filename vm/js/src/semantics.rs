@@ -88,5 +88,11 @@ predicates! {
         stores_stream_positions,
         /// A workflow that is a class has one span, in the trace of its start, and its methods link to that span.
         traces_whole_workflows,
+        /// A strict worker stops at a value that JSON would replace with `null`, and at a timestamp given as a duration.
+        runs_strict_workers,
+        /// Dead letters and unresolved side effects stay until an operator decides.
+        keeps_open_decisions,
+        /// A schedule remembers the times that it has started, and catches up in order, but not across a lost state.
+        remembers_scheduled_times,
     }
 }

@@ -126,15 +126,24 @@ interface Stub {
 /** The property under which the stub of a service has its name. */
 const SERVICE_NAME = "#service";
 
+/** JSON turns an `undefined` argument into `null`, so a service needs its position to tell the two apart. */
+function withOmitted(type: string, args: unknown[]): Message {
+  return { type, args, omitted: [...args.keys()].filter(index => args[index] === undefined) };
+}
+
 const STUB: ProxyHandler<Stub> = {
   get({ target, key, options }: Stub, type: string | symbol): unknown {
     // Without these exceptions, awaiting or sending a stub would call it.
     if (typeof type !== "string" || type === "then" || type === "toJSON") return undefined;
     if (type === SERVICE_NAME) return key === undefined ? target : undefined;
+    if (key !== undefined && scheduler("isGetter", target, type)) {
+      misuse("E0351", `\`${type}\` is a getter, which a stub cannot read; call a method that returns it, or use \`waitForValue(queryOf(…))\``);
+    }
     return (...args: unknown[]): unknown => {
       const to = runtime.api.worker(target, key);
       while (args.length > 0 && args[args.length - 1] === undefined) args.pop();
-      return options.wait === false ? sendToAddress(to, { type, args }) : callAddress(to, { type, args }, options);
+      const message = key === undefined && args.includes(undefined) ? withOmitted(type, args) : { type, args };
+      return options.wait === false ? sendToAddress(to, message) : callAddress(to, message, options);
     };
   },
 };

@@ -122,6 +122,8 @@ interface Scheduler {
   (operation: "parameterCount", name: string): number | undefined;
   (operation: "formerMethods", name: string): string;
   (operation: "isHandler", name: string): boolean;
+  /** Returns false for a worker of another program. */
+  (operation: "isGetter", worker: unknown, name: string): boolean;
   /** Returns the state of that name. If the run has none, `initial` becomes it, and inherits from the previous run. */
   <State extends object>(operation: "namedState", options: { as: string }, initial?: State): State | undefined;
   /** Copies a value as between workers. Returns `undefined` if it would not stay intact. */

@@ -28,6 +28,8 @@ pub struct Layout {
     pub handles: Vec<(Handle, BlockIndex)>,
     /// The decoded rules of a command tree or a reactive function.
     pub rules: Option<super::rules::TreeRules>,
+    /// Whether the worker refuses what those of earlier releases change silently.
+    pub is_strict: bool,
     /// Whether a tree with rules never ends, and receives all its messages in loops that have a state around them.
     pub accumulates: bool,
 }

@@ -1,4 +1,4 @@
-//! The facts that the compiler records about a command tree or a reactive function.
+//! The facts that the compiler records about a worker: that it is strict, and the rules of a command tree or a reactive function.
 //!
 //! They follow the last operand that an instruction uses, where no earlier compiler has put anything. Instructions thus
 //! keep their positions, from which idempotency keys derive, and a node of the last release can still read the program.
@@ -23,6 +23,21 @@ pub struct TreeRules {
     pub preserves_values: bool,
 }
 
+/// Marks the finished code of a worker without [`TreeRules`] as strict.
+pub fn record_strictness(operands: &mut Vec<Operand>) {
+    operands.push(Operand::Value(Data::Boolean(true)));
+}
+
+/// Returns the recorded facts, which only a strict worker has.
+pub(super) fn recorded<'a>(instructions: &[Instruction], operands: &'a [Operand]) -> &'a [Operand] {
+    match instructions.last() {
+        Some(Instruction::TaskComplete { result }) => {
+            operands.get(result.0 as usize + 1..).unwrap_or_default()
+        }
+        _ => &[],
+    }
+}
+
 impl TreeRules {
     /// Appends the rules to the operands of finished code.
     pub fn record_in(&self, operands: &mut Vec<Operand>) {
@@ -40,17 +55,14 @@ impl TreeRules {
     }
 
     /// Returns the rules of a worker, if it has any.
-    pub(super) fn of(instructions: &[Instruction], operands: &[Operand]) -> Option<TreeRules> {
-        let Instruction::TaskComplete { result } = instructions.last()? else {
-            return None;
-        };
+    pub(super) fn of(recorded: &[Operand]) -> Option<TreeRules> {
         let [
             Operand::Value(waits),
             Operand::Value(names),
             Operand::Value(Data::Boolean(computes_secret_names)),
             Operand::Value(placeholders),
             Operand::Value(Data::Boolean(preserves_values)),
-        ] = operands.get((result.0 as usize).checked_add(1)?..)?
+        ] = recorded
         else {
             return None;
         };

@@ -47,11 +47,11 @@ pub enum Overlap {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Missed {
     /// Start no run for the missed times.
-    #[default]
     Skip,
     /// Start one run, for the latest missed time.
     One,
     /// Start a run for each missed time.
+    #[default]
     All,
 }
 

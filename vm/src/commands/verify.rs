@@ -33,10 +33,12 @@ pub fn verify(code: &ControlCode, worker_count: usize) -> Result<Layout, Control
         ));
     }
     let handles = handles(code)?;
+    let recorded = super::rules::recorded(&code.instructions, &code.operands);
     let mut layout = Layout {
         innermost: Vec::with_capacity(count),
         handles,
-        rules: super::rules::TreeRules::of(&code.instructions, &code.operands),
+        rules: super::rules::TreeRules::of(recorded),
+        is_strict: !recorded.is_empty(),
         accumulates: false,
     };
     check_blocks(code)?;

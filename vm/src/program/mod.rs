@@ -513,6 +513,11 @@ impl WorkerDefinition {
         (self.layout.rules.as_ref()).filter(|_| semantics.follows_tree_rules())
     }
 
+    /// Returns whether the worker stops at a value that JSON would replace with `null`, and at a timestamp given as a duration.
+    pub fn is_strict(&self, semantics: Semantics) -> bool {
+        self.layout.is_strict && semantics.runs_strict_workers()
+    }
+
     /// Returns whether the worker is a daemon by its form: a run for each message would start from an empty state each
     /// time, and never end.
     pub fn accumulates(&self) -> bool {

@@ -21,7 +21,6 @@ use super::hold::{HoldError, Holds, split_meanwhile};
 use super::unfinished::ResumePoint;
 use crate::errors::ProposeError;
 use crate::operation::{Operation, OperationKind};
-use crate::ports::Clock;
 use crate::routing::Router;
 use crate::rpc::{self, Request, Response};
 use crate::types::{HoldRequest, HoldStep, NodeId, SYSTEM, group_of};
@@ -69,7 +68,6 @@ pub(crate) struct Backups {
     pub(crate) router: Arc<Router>,
     /// The data that this node retains for backups, including backups that other nodes coordinate.
     pub(crate) holds: Arc<Holds>,
-    pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl Backups {
@@ -299,7 +297,7 @@ impl Backups {
             name: state.name.clone(),
             shard_count: state.shard_count,
             cut,
-            unix_ms: self.clock.unix_ms(),
+            unix_ms: self.router.board.time().wall() / 1_000_000,
             program: program.to_owned(),
         })
     }

@@ -38,7 +38,7 @@ pub struct Header {
     pub shard_count: u32,
     /// The backup's number. The log entry that marks the backup's point in time (the cut) carries it.
     pub cut: u64,
-    /// The start time in Unix milliseconds, by the clock of the coordinating node.
+    /// The start time in Unix milliseconds, by the clock of the coordinating node, without an ignored step.
     pub unix_ms: u64,
     /// The Troupe version that wrote the backup.
     pub program: String,

@@ -1,4 +1,6 @@
-//! Stores the step that the clock is ignoring, so that a restart of all nodes does not confirm it.
+//! Stores a step ahead that the clock is ignoring, so that a restart of all nodes does not confirm it.
+//!
+//! A step back needs no record, because the log keeps the time from going back.
 
 use std::io;
 use std::sync::Arc;
@@ -28,16 +30,20 @@ pub(crate) struct IgnoredStep {
 }
 
 impl IgnoredStep {
-    pub(crate) fn load(disk: &dyn Disk) -> io::Result<Option<Self>> {
-        record_files::read(disk, FILE)
+    pub(crate) fn load(disk: &dyn Disk) -> Option<Self> {
+        record_files::read(disk, FILE).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read the step that the clock was ignoring");
+            None
+        })
     }
 
     /// Returns the part of the machine's time that is still due to the step.
     ///
-    /// A corrected clock would imply a negative downtime, or one longer than the step.
+    /// A clock that is still ahead looks like a corrected one after a downtime as long as the step. The step therefore
+    /// counts only if it leaves a downtime that is much shorter.
     pub(super) fn remaining(self, machine_ms: u64) -> Offset {
         let downtime_ms = machine_ms as i64 - self.step_ms - self.at_ms;
-        if (-ERROR_MS..self.step_ms.abs() - ERROR_MS).contains(&downtime_ms) {
+        if (-ERROR_MS..self.step_ms / 10).contains(&downtime_ms) {
             Offset::from(self.step_ms) * 1_000_000
         } else {
             0
@@ -58,7 +64,7 @@ pub(crate) async fn keep(
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let step_ms = time.standing().step_ms;
-        let current = (step_ms != 0).then(|| IgnoredStep {
+        let current = (step_ms > 0).then(|| IgnoredStep {
             step_ms,
             at_ms: (time.wall() / 1_000_000) as i64,
         });
@@ -94,14 +100,14 @@ mod tests {
     fn a_step_remains_until_the_clock_is_corrected() {
         const HOUR_MS: i64 = 3_600_000;
         let at_ms = 500_000 * HOUR_MS;
-        for step_ms in [24 * HOUR_MS, -24 * HOUR_MS] {
-            let step = IgnoredStep { step_ms, at_ms };
-            for downtime_ms in [0, HOUR_MS] {
-                let right_ms = at_ms + downtime_ms;
-                let remaining = step.remaining((right_ms + step_ms) as u64);
-                assert_eq!(remaining, Offset::from(step_ms) * 1_000_000);
-                assert_eq!(step.remaining(right_ms as u64), 0);
-            }
+        let step_ms = 24 * HOUR_MS;
+        let remaining = |ms: i64| IgnoredStep { step_ms, at_ms }.remaining((at_ms + ms) as u64);
+        for downtime_ms in [0, HOUR_MS] {
+            let ahead = Offset::from(step_ms) * 1_000_000;
+            assert_eq!(remaining(downtime_ms + step_ms), ahead);
+        }
+        for downtime_ms in [0, HOUR_MS, 36 * HOUR_MS] {
+            assert_eq!(remaining(downtime_ms), 0);
         }
     }
 }

@@ -210,10 +210,6 @@ impl Round {
         is_following: bool,
     ) -> Instant {
         let stagger = timing.election_stagger;
-        if candidacy.is_sole_voter {
-            let retry_at = self.stood_at.map(|at| at + self.timeout);
-            return retry_at.unwrap_or(self.began_at + stagger);
-        }
         let short_lease = Duration::from_millis(timing.short_lease_ms);
         let lease_end = match leader {
             Leader::Unknown => self.began_at,
@@ -221,6 +217,11 @@ impl Round {
             Leader::Present(heard_at) => heard_at + timing.long_lease(),
             Leader::Absent(heard_at) => heard_at + short_lease,
         };
+        if candidacy.is_sole_voter {
+            let retry_at = self.stood_at.map(|at| at + self.timeout);
+            // A leader that has removed itself from the voters still serves reads.
+            return retry_at.unwrap_or(self.began_at + stagger).max(lease_end);
+        }
         if let (Leader::Absent(heard_at), true) = (leader, is_following) {
             // The margin covers voters that received the leader's last message slightly later.
             let first_at = lease_end + stagger / 3 + stagger * candidacy.rank;
@@ -304,6 +305,16 @@ mod tests {
             (&[205, 235][..], &[220, 250][..])
         );
         assert_eq!(first[13] - first[12], TIMEOUT_MS);
+    }
+
+    #[test]
+    fn a_sole_voter_waits_for_the_lease_that_it_has_granted() {
+        let sole = Candidacy {
+            is_sole_voter: true,
+            ..one_of_two(0)
+        };
+        assert_eq!(attempts(sole, Leader::Present, true)[0], 350);
+        assert!(attempts(sole, |_| Leader::Unknown, false)[0] < 50);
     }
 
     #[test]

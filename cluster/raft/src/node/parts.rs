@@ -69,12 +69,11 @@ pub(super) fn router(
 }
 
 /// Creates the backup coordinator and the registry of data retained for backups.
-pub(super) fn backups(ports: &Ports, prepared: &Prepared, router: &Arc<Router>) -> Backups {
+pub(super) fn backups(prepared: &Prepared, router: &Arc<Router>) -> Backups {
     let payloads = Arc::clone(&prepared.network.payloads.store);
     Backups {
         router: Arc::clone(router),
         holds: Holds::new(Arc::clone(router), prepared.log.clone(), payloads),
-        clock: Arc::clone(&ports.clock),
     }
 }
 

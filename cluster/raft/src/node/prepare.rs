@@ -72,7 +72,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let silent_after = Duration::from_millis(config.cluster_limits.silent_ms);
     let clock = Arc::clone(&ports.clock);
     let time = NodeTime::new(clock, identity.node, silent_after);
-    let ignored_step = IgnoredStep::load(&*ports.identity_disk).map_err(IdentityError::Io)?;
+    let ignored_step = IgnoredStep::load(&*ports.identity_disk);
     if let Some(step) = ignored_step {
         time.ignore(step);
     }

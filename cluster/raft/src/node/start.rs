@@ -38,7 +38,7 @@ pub(super) async fn start(
     let prepared = prepare(&config, ports).await?;
     let (state_sender, states) = watch::channel(Arc::new(SystemState::default()));
     let router = parts::router(&config, &prepared, states);
-    let backups = parts::backups(ports, &prepared, &router);
+    let backups = parts::backups(&prepared, &router);
     let request_handler = Arc::new(RequestHandler {
         holds: Arc::clone(&backups.holds),
         payloads: Arc::clone(&prepared.network.payloads),

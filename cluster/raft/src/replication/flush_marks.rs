@@ -104,16 +104,20 @@ impl FlushMarks {
         marks
     }
 
+    fn own(&self) -> FlushMark {
+        FlushMark {
+            restores: self.repairs.restores(),
+            writes: self.log.flushed_writes(),
+        }
+    }
+
     /// Returns the marks for this node's report, omitting the nodes that `is_forgotten` selects.
     pub(crate) fn report(&self, is_forgotten: impl Fn(NodeId) -> bool) -> Flushes {
         let mut state = self.state.lock();
         state.remembered.retain(|node, _| !is_forgotten(*node));
         state.compared.retain(|node, _| !is_forgotten(*node));
         Flushes {
-            own: FlushMark {
-                restores: self.repairs.restores(),
-                writes: self.log.flushed_writes(),
-            },
+            own: self.own(),
             remembered: state.remembered.values().copied().collect(),
             compared: state.compared.values().copied().collect(),
         }
@@ -125,8 +129,9 @@ impl FlushMarks {
         let position = starts.position(|it| it.process == remembered.process);
         // An unknown process has run either before the oldest stored start, or after the copy of this disk was made.
         let next = self.starts.get(position.map_or(0, |at| at + 1));
-        remembered.mark.restores >= self.repairs.restores()
-            && next.is_some_and(|next| remembered.mark > next.mark)
+        // This process itself returns to an earlier state if its virtual machine is reverted.
+        let reached = next.map_or_else(|| self.own(), |next| next.mark);
+        remembered.mark.restores >= self.repairs.restores() && remembered.mark > reached
     }
 
     /// Processes a node's report. Earlier releases send no marks.

@@ -17,6 +17,7 @@ pub(crate) fn apply(shard: &mut Shard, incarnation: Incarnation) -> Result<Outco
         shard.workers.free_lost_slots(None)?;
         shard.workers.repeat_slot_requests(None)?;
         shard.workers.reconcile_permits()?;
+        shard.workers.skip_overdue_times()?;
     }
     shard.workers.run_queue()?;
     Ok(Outcome::Done)

@@ -86,7 +86,8 @@ fn with_letter(
                 format!("this shard has no dead letter {}", request.number),
             )));
         };
-        workers.routing.records.remove_dead_letter(request.number)?;
+        let records = &mut workers.routing.records;
+        records.remove_dead_letter(request.number, &letter.message.to)?;
         act(workers, letter)?;
         Ok(None)
     })

@@ -16,6 +16,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &DismissRequest) -> Result<Outco
             let message = workers.routing.records.wording().no_instance(target);
             return Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)));
         };
+        let was_retained = workers.routing.records.awaits_decision(&instance.record)?;
         let is_found = Cell::new(false);
         workers
             .routing
@@ -28,6 +29,9 @@ pub(crate) fn apply(shard: &mut Shard, request: &DismissRequest) -> Result<Outco
                 is_found.set(is_found.get() || is_selected);
                 is_selected
             })?;
+        if was_retained {
+            workers.set_retention_timer(&instance)?;
+        }
         workers.cache.put(handle, instance);
         if !is_found.get() && workers.routing.records.semantics.counts_bulk_effects() {
             let message = format!("{target} has no problem to dismiss");

@@ -173,7 +173,7 @@ fn erase_dead_letters(
     for (number, letter) in query::dead_letters(&*records.store, from, LETTERS_PER_COMMAND)? {
         let message = &letter.message;
         if message.to == *target || message.from.as_ref() == Some(target) {
-            records.remove_dead_letter(number)?;
+            records.remove_dead_letter(number, &letter.message.to)?;
             erased.dead_letters += 1;
         }
         erased.next = Some(number + 1)

@@ -8,7 +8,7 @@ use crate::shard::{Shard, ShardError};
 pub(crate) fn apply(shard: &mut Shard, request: &ScheduleRequest) -> Result<Outcome, ShardError> {
     let name = &request.name;
     shard.request(&request.gateway, name, |workers| {
-        let Some((program, _)) = workers.routing.schedule_of(name)? else {
+        let Some((program, schedule)) = workers.routing.schedule_of(name)? else {
             let message = format!("no worker {name} with a `schedule` is deployed");
             return Ok(Some(Rejection::new(codes::UNKNOWN_WORKER, message)));
         };
@@ -20,7 +20,10 @@ pub(crate) fn apply(shard: &mut Shard, request: &ScheduleRequest) -> Result<Outc
                     return Ok(Some(rejection));
                 }
                 for time_ms in times {
-                    workers.routing.start_scheduled(name, program, *time_ms)?;
+                    let routing = &mut workers.routing;
+                    if routing.records.claim_time(name, &schedule, *time_ms)? {
+                        routing.start_scheduled(name, program, *time_ms)?;
+                    }
                 }
                 if let (Some(first_ms), Some(last_ms)) = (times.first(), times.last()) {
                     workers

@@ -114,7 +114,7 @@ pub(super) fn rejection(
     can_reject: bool,
 ) -> Result<Option<Rejection>, ShardError> {
     let routing = &workers.routing;
-    let busy = routing.busy().or_else(|| routing.worker_busy(to));
+    let busy = routing.busy().or(routing.worker_busy(to)?);
     // A publisher on the bus cannot receive a rejection, so its message is queued until the quota allows it.
     let over_quota = || routing.over_quota(to).filter(|_| can_reject);
     if let Some(rejection) = busy.or_else(over_quota) {

@@ -133,7 +133,7 @@ fn try_start(
     intent: Intent,
 ) -> Result<Option<Rejection>, ShardError> {
     let (routing, to) = (&workers.routing, &request.to);
-    let busy = routing.busy().or_else(|| routing.worker_busy(to));
+    let busy = routing.busy().or(routing.worker_busy(to)?);
     let held = || routing.worker_paused(to).or_else(|| routing.over_quota(to));
     if let Some(rejection) = busy.or_else(held) {
         return Ok(Some(rejection));

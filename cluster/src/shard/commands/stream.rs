@@ -98,13 +98,9 @@ fn find_obstacle(
     if routing.programs.active(to) != Some(batch.program) {
         return Ok(Some(busy(format!("a deploy of {name} is in progress"))));
     }
-    let overload = routing.busy().or_else(|| routing.worker_busy(to));
+    let overload = routing.busy().or(routing.worker_busy(to)?);
     if let Some(rejection) = overload.or_else(|| routing.over_quota(to)) {
         return Ok(Some(rejection));
-    }
-    if let Some(count) = routing.records.excess_dead_letters()? {
-        let reason = format!("its shard has {count} dead letters; retry or drop them");
-        return Ok(Some(busy(reason)));
     }
     let queued = routing.queued_for(to);
     if queued >= STREAM_QUEUE_JOBS_MAX {

@@ -318,7 +318,7 @@ impl Records {
         let bytes = keys::encode_record(&letter);
         self.meta.link(keys::DEAD_LETTER, &bytes);
         self.store.put(&keys::dead_letter(number), bytes);
-        self.evict_dead_letters()
+        self.count_dead_letter(&letter.message.to)
     }
 
     /// Adds a value to the output of a root instance.

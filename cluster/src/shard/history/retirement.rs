@@ -1,7 +1,7 @@
 //! Removes the history, output, replies and record of an ended run when its retention expires or it is erased.
 //!
 //! One job removes a bounded part. If the instance is running again, only the steps of expired runs are removed. A
-//! failed daemon is retained with its state.
+//! failed daemon is retained with its state, and a run with unresolved side effects is retained whole.
 
 mod replies;
 
@@ -23,26 +23,26 @@ const RETIRED_PER_JOB: u64 = 256;
 const POSTPONED_MS: u64 = 60 * 60 * 1000;
 
 impl Workers {
-    /// Sets the retention timer of a run that ends now.
+    /// Sets the retention timer of the instance's run, if that has ended.
     pub(in crate::shard) fn set_retention_timer(
         &mut self,
         instance: &Instance,
     ) -> Result<(), ShardError> {
+        let Some(ended_ms) = instance.record.ended_ms else {
+            return Ok(());
+        };
         let facts = self
             .routing
             .program_of(instance)?
             .worker(&instance.record.worker);
         let retention_ms = facts.and_then(|facts| facts.retention_ms);
-        let due_ms = self
-            .routing
-            .records
-            .now_ms
-            .saturating_add(retention_ms.unwrap_or(self.routing.records.limits.ended_ms));
+        let due_ms =
+            ended_ms.saturating_add(retention_ms.unwrap_or(self.routing.records.limits.ended_ms));
         self.timers.set(
             &mut *self.routing.records.store,
             TimerKind::Retire,
             instance.record.slot,
-            self.routing.records.now_ms,
+            ended_ms,
             due_ms,
             &instance.record.address,
         );
@@ -57,6 +57,11 @@ impl Workers {
         let is_explicit = self.routing.has_own_retention(&instance.record)?;
         let record = &mut *instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
+        if ended && self.routing.records.awaits_decision(record)? {
+            // Dismissing the problem sets the timer again.
+            self.cache.put(handle, instance);
+            return Ok(());
+        }
         let mut budget = RETIRED_PER_JOB;
         while budget > 0 && (ended || self.routing.records.oldest_step_ended(record, ended_ms)?) {
             if record.history_first > record.step {

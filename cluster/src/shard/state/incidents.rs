@@ -114,6 +114,16 @@ impl Records {
         Ok(())
     }
 
+    /// Returns whether the instance has unresolved side effects that no operator has dismissed.
+    pub(in crate::shard) fn awaits_decision(
+        &self,
+        record: &InstanceRecord,
+    ) -> Result<bool, ShardError> {
+        let is_unresolved = |it: &Incident| it.problem.0.kind == ProblemKind::Unresolved;
+        Ok(self.semantics.keeps_open_decisions()
+            && self.incidents(record)?.iter().any(is_unresolved))
+    }
+
     /// Removes the instance from the selected groups.
     pub(in crate::shard) fn remove_incidents(
         &mut self,

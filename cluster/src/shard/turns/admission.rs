@@ -66,8 +66,8 @@ impl Routing {
         stamp
     }
 
-    /// Rejects a client while the worker is being stopped, or has too long a backlog.
-    pub(crate) fn worker_busy(&self, target: &Address) -> Option<Rejection> {
+    /// Rejects a client while the worker is being stopped, or has too long a backlog or too many dead letters.
+    pub(crate) fn worker_busy(&self, target: &Address) -> Result<Option<Rejection>, ShardError> {
         let name = target.name();
         let queued = self.queued_for(target);
         let message = if self.is_stopping(target) {
@@ -78,9 +78,9 @@ impl Routing {
                 "{queued} jobs for {name} are queued in shard {shard} (limit `queue_soft`); try again later"
             )
         } else {
-            return None;
+            return self.records.dead_letters_full(target);
         };
-        Some(retryable(codes::BUSY, message, RETRY_AFTER_MS))
+        Ok(Some(retryable(codes::BUSY, message, RETRY_AFTER_MS)))
     }
 
     /// Rejects a request that needs an immediate turn while the worker is paused.
@@ -194,7 +194,7 @@ impl Routing {
                 ..notice.clone()
             }))?;
         }
-        // Record no dead letter for a killed child: millions of them would evict the dead letters of other workers.
+        // Record no dead letter for a killed child: there can be millions, and they were killed on purpose.
         if is_killed && spawn.hops > 0 {
             Ok(())
         } else {

@@ -3,7 +3,8 @@
 //! A run is started like a called child, so the schedule is notified however it ends, even if it cannot start.
 //!
 //! Runs for different times live in different shards, so they could reach the limiter of a worker with `limit` in any
-//! order. Such runs are therefore started one by one, each after the previous run has been queued or has ended.
+//! order. Such runs are therefore started one by one, each after the previous run has been queued or has ended. The runs
+//! of missed times are started in the same way.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, ShardId, Stamp};
@@ -25,6 +26,10 @@ const IN_TRANSIT: u64 = 0;
 /// The longest wait for a started run to reach its limiter before the next run starts. Checked when a run becomes due.
 const TRANSIT_MS_MAX: u64 = 60_000;
 
+/// The longest wait for the run of a missed time before the next starts. It is shorter than any interval of a schedule, so
+/// that one with long runs catches up too.
+const CATCH_UP_MS_MAX: u64 = 10_000;
+
 /// A scheduled run that waits to be started, or was started and has not yet reached its limiter.
 #[derive(Serialize, Deserialize)]
 struct DueRun {
@@ -39,25 +44,56 @@ pub(in crate::shard) fn is_schedule_call(call: CallId) -> bool {
 }
 
 impl Routing {
-    /// Starts the run for a scheduled time. Returns false if it is skipped because another run is active.
-    pub(super) fn start_alone(
+    /// Returns whether a time is skipped because another run is active.
+    pub(super) fn skips_for_overlap(
+        &mut self,
+        name: &Address,
+        time_ms: u64,
+    ) -> Result<bool, ShardError> {
+        let active = scheduled_run(&*self.records.store, name)?;
+        let (Ok(run), Some(active)) = (name.with_key(tick_name(time_ms)), active) else {
+            return Ok(false);
+        };
+        if self.records.observed {
+            self.records.actions.push(Action::Skipped { run, active });
+        }
+        Ok(true)
+    }
+
+    /// Queues the run of a missed time behind those of earlier times.
+    pub(super) fn catch_up(
         &mut self,
         name: &Address,
         program: ProgramId,
         time_ms: u64,
-    ) -> Result<bool, ShardError> {
-        let Ok(child) = name.with_key(tick_name(time_ms)) else {
-            return Ok(true);
-        };
-        if let Some(active) = scheduled_run(&*self.records.store, name)? {
-            if self.records.observed {
-                let skipped = Action::Skipped { run: child, active };
-                self.records.actions.push(skipped);
-            }
-            return Ok(false);
+    ) -> Result<(), ShardError> {
+        if let Ok(run) = name.with_key(tick_name(time_ms)) {
+            self.records.store_due(run, program, time_ms);
         }
-        self.start_scheduled(name, program, time_ms)?;
-        Ok(true)
+        if self.records.is_catching_up(name)? {
+            return Ok(());
+        }
+        self.start_next_due(name)
+    }
+
+    /// Starts the next missed run if the previous one takes too long. Returns when to check again.
+    pub(super) fn continue_catching_up(
+        &mut self,
+        name: &Address,
+    ) -> Result<Option<u64>, ShardError> {
+        if !self.records.semantics.remembers_scheduled_times() {
+            return Ok(None);
+        }
+        while let Some(due) = self.records.in_transit(name)?
+            && !self.starts_in_order(name, due.program)?
+        {
+            let until_ms = due.since_ms + CATCH_UP_MS_MAX;
+            if self.records.now_ms < until_ms {
+                return Ok(Some(until_ms));
+            }
+            self.start_next_due(name)?;
+        }
+        Ok(None)
     }
 
     /// Starts the run for a scheduled time, unless that run already exists.
@@ -208,6 +244,10 @@ impl Records {
         });
         self.meta.link(keys::DUE_RUN, &bytes);
         self.store.put(&key, bytes);
+    }
+
+    pub(super) fn is_catching_up(&self, name: &Address) -> Result<bool, ShardError> {
+        Ok(self.in_transit(name)?.is_some())
     }
 
     fn in_transit(&self, name: &Address) -> Result<Option<DueRun>, ShardError> {

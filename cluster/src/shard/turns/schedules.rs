@@ -5,6 +5,7 @@
 
 mod held;
 mod missed;
+mod started;
 
 use transport::Address;
 use vm::schedule::{Missed, Overlap, Schedule, tick_name};
@@ -18,6 +19,9 @@ use crate::shard::{Routing, ShardError, Workers};
 
 /// The maximum number of runs that one job starts. The next missed time is then due immediately.
 const STARTS_PER_JOB: usize = 100;
+
+/// The number of the timer that starts the next missed run. That of the schedule's next time is 0.
+const CATCH_UP_TIMER: u64 = 1;
 
 impl Workers {
     /// Cancels the schedule timer of a name that was redeployed or undeployed.
@@ -50,13 +54,37 @@ impl Workers {
         Ok(())
     }
 
+    fn active_names(&self) -> Vec<Address> {
+        let names = self.routing.programs.active_names();
+        names
+            .filter_map(|(namespace, name)| Address::bare(namespace.clone(), name.as_str()).ok())
+            .collect()
+    }
+
+    /// Records the overdue times as missed after a restore or a recovery, because the lost state may have had their runs.
+    pub(crate) fn skip_overdue_times(&mut self) -> Result<(), ShardError> {
+        if !self.routing.records.semantics.remembers_scheduled_times() {
+            return Ok(());
+        }
+        let now_ms = self.routing.records.now_ms;
+        for name in self.active_names() {
+            if let Some(tick) = self.routing.programs.tick(&name)
+                && tick.next_ms <= now_ms
+                && let Some((_, schedule)) = self.routing.schedule_of(&name)?
+            {
+                let (records, overdue) = (&mut self.routing.records, tick.next_ms..=now_ms);
+                records.note_missed(&name, &schedule, overdue, MissReason::Unavailable)?;
+                self.unschedule(Some(tick));
+                self.next_tick(&name, tick.slot, schedule.next_after(now_ms));
+            }
+        }
+        Ok(())
+    }
+
     /// Moves the timers that the time zone rules `old` have set to the times of the active rules.
     pub(crate) fn move_schedules(&mut self, old: &TimeZones) -> Result<(), ShardError> {
         let now_ms = self.routing.records.now_ms;
-        let names = self.routing.programs.active_names();
-        let names = names
-            .filter_map(|(namespace, name)| Address::bare(namespace.clone(), name.as_str()).ok());
-        for name in Vec::from_iter(names) {
+        for name in self.active_names() {
             if let Some(tick) = self.routing.programs.tick(&name)
                 && let Some((program, schedule)) = self.routing.schedule_of(&name)?
                 && let Some(moved_ms) = schedule.follow_rules(old, tick.next_ms, now_ms)
@@ -69,7 +97,7 @@ impl Workers {
                     && !schedule_is_paused(&*self.routing.records.store, &name)?
                 {
                     self.routing
-                        .start_due(&name, program, &schedule, moved_ms)?;
+                        .start_due(&name, program, &schedule, moved_ms, false)?;
                     next_ms = schedule.next_after(now_ms);
                 }
                 self.next_tick(&name, tick.slot, next_ms);
@@ -97,6 +125,18 @@ impl Workers {
 
     /// Starts the due runs of a schedule, and sets the timer for its next time.
     pub(crate) fn tick_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
+        self.start_due_times(name)?;
+        if let Some(tick) = self.routing.programs.tick(name)
+            && let Some(again_ms) = self.routing.continue_catching_up(name)?
+        {
+            let (store, kind) = (&mut *self.routing.records.store, TimerKind::Tick);
+            self.timers
+                .set(store, kind, tick.slot, CATCH_UP_TIMER, again_ms, name);
+        }
+        Ok(())
+    }
+
+    fn start_due_times(&mut self, name: &Address) -> Result<(), ShardError> {
         let due = self.routing.programs.tick(name);
         let Some(tick) = due.filter(|tick| tick.next_ms <= self.routing.records.now_ms) else {
             return Ok(());
@@ -119,8 +159,11 @@ impl Workers {
             .first()
             .map_or(now_ms, |first_ms| first_ms.saturating_sub(1));
         records.note_missed(name, &schedule, tick.next_ms..=missed_until_ms, reason)?;
+        let is_behind = records.semantics.remembers_scheduled_times()
+            && (due.len() > 1 || records.is_catching_up(name)?);
         for time_ms in &due {
-            self.routing.start_due(name, program, &schedule, *time_ms)?;
+            self.routing
+                .start_due(name, program, &schedule, *time_ms, is_behind)?;
         }
         let done_until_ms = match due.last() {
             Some(last) if due.len() == STARTS_PER_JOB => *last,
@@ -158,15 +201,21 @@ impl Routing {
         program: ProgramId,
         schedule: &Schedule,
         time_ms: u64,
+        is_behind: bool,
     ) -> Result<(), ShardError> {
-        if schedule.overlap == Overlap::Skip {
-            if !self.start_alone(name, program, time_ms)? {
-                let time = time_ms..=time_ms;
-                self.records
-                    .note_missed(name, schedule, time, MissReason::Overlap)?;
-            }
-        } else if self.starts_in_order(name, program)? {
+        let is_alone = schedule.overlap == Overlap::Skip;
+        if is_alone && self.skips_for_overlap(name, time_ms)? {
+            let time = time_ms..=time_ms;
+            let records = &mut self.records;
+            return records.note_missed(name, schedule, time, MissReason::Overlap);
+        }
+        if !self.records.claim_time(name, schedule, time_ms)? {
+            return Ok(());
+        }
+        if is_alone || self.starts_in_order(name, program)? {
             self.start_scheduled(name, program, time_ms)?;
+        } else if is_behind {
+            self.catch_up(name, program, time_ms)?;
         } else if let Ok(child) = name.with_key(tick_name(time_ms)) {
             let spawn = crate::message::Spawn {
                 config: self.records.scheduled_config(&child),

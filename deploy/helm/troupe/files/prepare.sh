@@ -48,7 +48,7 @@ if [ -n "${RESTORE_FROM:-}" ] && [ "$ordinal" = 0 ]; then
   else
     groups=$(troupe node --print-config | sed -n 's/^groups = //p')
     troupe restore "$RESTORE_FROM" --if-empty ${RESTORE_IDENTITY:+--identity "$RESTORE_IDENTITY"} \
-      ${groups:+--groups "$groups"} ${RESTORE_PAUSED:+--paused}
+      ${groups:+--groups "$groups"} ${RESTORE_RESUMED:+--resumed}
   fi
 elif [ ! -e "$TROUPE_DATA/identity" ] && { [ -n "${RESTORE_FROM:-}" ] || [ "$ordinal" -ge 3 ]; }; then
   # Any three empty nodes that find no cluster would create their own.

@@ -55,8 +55,8 @@ spec:
             - name: RESTORE_FROM
               value: {{ quote . }}
             {{- end }}
-            {{- if .Values.restore.paused }}
-            - name: RESTORE_PAUSED
+            {{- if not .Values.restore.paused }}
+            - name: RESTORE_RESUMED
               value: "true"
             {{- end }}
             {{- if $identity }}

@@ -54,9 +54,14 @@ impl UserTokenRules {
 pub(crate) struct Keys(Vec<Vec<u8>>);
 
 impl Keys {
-    /// Parses the key file, which has a key on each line.
+    /// Parses the key file, which has a key on each line. A word that begins with `#` starts a comment.
     pub(super) fn read(text: &str) -> Result<Keys, String> {
-        let keys: Vec<Vec<u8>> = text.split_whitespace().map(Vec::from).collect();
+        let lines = text.trim_start_matches('\u{feff}').lines();
+        let words = lines.flat_map(|line| {
+            line.split_whitespace()
+                .take_while(|word| !word.starts_with('#'))
+        });
+        let keys: Vec<Vec<u8>> = words.map(Vec::from).collect();
         if keys.is_empty() || keys.iter().any(|key| key.len() < KEY_BYTES_MIN) {
             return Err(format!(
                 "user tokens need the file `{KEY_FILE}` in the secrets directory of every node, with a key of at least \
@@ -289,4 +294,16 @@ fn matches(arguments: &Data, fixed: &[Value], allows_more: bool) -> bool {
     };
     (arguments.len() == fixed.len() || allows_more && arguments.len() > fixed.len())
         && arguments.iter().zip(fixed).all(is_equal)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comment_is_no_key() {
+        let (leaked, fresh) = ("a".repeat(32), "b#".repeat(16));
+        let keys = Keys::read(&format!("# replaced\n#{leaked}\n{fresh} # since May\n"));
+        assert_eq!(keys.unwrap().0, [fresh.into_bytes()]);
+    }
 }

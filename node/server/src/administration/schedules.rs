@@ -12,7 +12,7 @@ use vm::schedule::{Overlap, Schedule, tick_name};
 use vm::time_zones::TimeZones;
 
 use super::Administration;
-use crate::gateway::queries::{Instance, IsPaused, Missed, ScheduledRun, TimeZonesSince};
+use crate::gateway::queries::{Instance, IsPaused, Missed, ScheduledRun, Started, TimeZonesSince};
 use crate::gateway::{Consistency, DecodedInstance, Delivery, GatewayError};
 
 /// The maximum number of runs per backfill request.
@@ -135,7 +135,15 @@ impl Administration {
             .iter()
             .map(|time_ms| name.with_key(tick_name(*time_ms)));
         let runs = runs.collect::<Result<Vec<_>, _>>()?;
-        let earlier = join_all(runs.iter().map(|run| self.run_exists(run))).await;
+        let mut earlier = join_all(runs.iter().map(|run| self.run_exists(run))).await;
+        if self.gateway.supports(Semantics::remembers_scheduled_times) {
+            let query = Started(name.clone(), times.clone());
+            let started = self
+                .gateway
+                .read(self.gateway.shard_of(name)?, query)
+                .await?;
+            (earlier.iter_mut().zip(started)).for_each(|(exists, started)| *exists |= started);
+        }
         self.control_schedule(name, ScheduleAction::Run(times))
             .await?;
         Ok(ScheduledRuns {

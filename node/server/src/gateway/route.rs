@@ -74,15 +74,8 @@ impl Gateway {
         cut: u64,
         command: Command,
     ) -> Result<Outcome, GatewayError> {
-        // A retry, or a former leader, would put the message of a subject behind later ones. A subject delivers at most once.
-        let is_from_subject =
-            matches!(&command, Command::BusMessage(it) if it.gateway.idempotency.is_none());
         let commands = cluster::cut::marked(cut, command);
-        let submitted = if is_from_subject {
-            self.groups.propose(shard, commands).await
-        } else {
-            self.groups.submit(shard, commands, HANDOVER_DEADLINE).await
-        };
+        let submitted = self.groups.submit(shard, commands, HANDOVER_DEADLINE).await;
         let context = || format!("shard {shard} did not accept the request");
         let outcomes = submitted.map_err(|error| refusal(error, &context()));
         Ok(outcomes?.pop().expect("each command has an outcome"))
@@ -141,7 +134,7 @@ fn only<T>(mut outcomes: Vec<T>) -> T {
     only.expect("one command has one outcome")
 }
 
-fn refusal(error: ProposeError, context: &str) -> GatewayError {
+pub(super) fn refusal(error: ProposeError, context: &str) -> GatewayError {
     match error {
         ProposeError::Overloaded { retry_after_ms, .. } => GatewayError::Refused(Rejection {
             code: cluster::codes::BUSY.to_owned(),

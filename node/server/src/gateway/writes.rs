@@ -5,6 +5,7 @@ mod leftovers;
 mod selection;
 mod span;
 mod streams;
+mod subjects;
 mod users;
 
 use cluster::codes;

@@ -14,6 +14,10 @@ use crate::gateway::{Delivery, Gateway, GatewayError, SendCall, Wait};
 /// The maximum number of uncommitted messages per subscription.
 pub(super) const IN_FLIGHT: usize = 64;
 
+/// The most messages in one proposal, and the size above which a message has its own. Their product fits into an entry.
+const BATCH_MESSAGES: usize = 256;
+const BATCHED_BYTES_MAX: usize = 4 << 10;
+
 /// The delay before a failed subscription is retried.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -34,23 +38,46 @@ pub(super) async fn consume(
         match gateway.bus().subscribe(pattern.clone(), options).await {
             Ok(messages) => {
                 status.set_healthy();
-                let sent = messages.map(|message| {
-                    let (gateway, name, status) = (&gateway, &name, &status);
-                    async move {
-                        if let Err(error) = deliver(gateway, name, &message, None).await {
-                            status.count_rejected();
-                            tracing::warn!(
-                                worker = %name, subject = %message.subject, %error,
-                                "cannot deliver a subscription message to the worker"
-                            );
-                        }
+                let mut batches = messages.ready_chunks(BATCH_MESSAGES);
+                while let Some(batch) = batches.next().await {
+                    let are_small = |one: &BusMessage, other: &BusMessage| {
+                        one.payload.len().max(other.payload.len()) <= BATCHED_BYTES_MAX
+                    };
+                    for part in batch.chunk_by(are_small) {
+                        submit(&gateway, &name, part, &status).await;
                     }
-                });
-                sent.buffered(IN_FLIGHT).for_each(|()| async {}).await;
+                }
             }
             Err(error) => status.set_failing(&error.to_string()),
         }
         tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+async fn submit(
+    gateway: &Gateway,
+    name: &Address,
+    batch: &[BusMessage],
+    status: &SubscriptionStatus,
+) {
+    let report = |error: &GatewayError, count: usize| {
+        (0..count).for_each(|_| status.count_rejected());
+        tracing::warn!(worker = %name, count, %error, "cannot deliver a subscription message to the worker");
+    };
+    let prepare = |message: &BusMessage| {
+        let trace = message.headers.trace().ok().flatten();
+        let value = body(gateway, &message.payload);
+        let prepared = value.and_then(|value| gateway.subject_message(name, value, trace));
+        prepared.inspect_err(|error| report(error, 1)).ok()
+    };
+    let messages: Vec<_> = batch.iter().filter_map(prepare).collect();
+    let count = messages.len();
+    if count == 0 {
+        return;
+    }
+    match gateway.submit_in_order(name, messages).await {
+        Ok(rejections) => rejections.iter().for_each(|error| report(error, 1)),
+        Err(error) => report(&error, count),
     }
 }
 

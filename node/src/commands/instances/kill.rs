@@ -1,14 +1,48 @@
 //! `troupe kill`: terminates an instance without undoing anything. Messages in its mailbox start the next run or become
 //! dead letters.
 
-use api::{Accepted, TerminationView};
+use api::{Accepted, InstanceView, Problem, TerminationView, WorkerModel};
 
 use super::all_instances;
-use crate::arguments::{InstanceArguments, Output};
+use crate::arguments::{InstanceArguments, KillArguments, Output};
 use crate::client::{Client, instance_path};
+use crate::commands::confirmation;
 use crate::output;
 
-pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
+pub(in crate::commands) fn run(
+    KillArguments { target, yes }: &KillArguments,
+) -> anyhow::Result<()> {
+    let (arguments, name) = (&target.instance, &target.instance.instance);
+    if !yes && target.all {
+        let consequence =
+            format!("this ends all instances of {name}, and discards their state and queued work");
+        confirmation::ask(
+            &consequence,
+            "`troupe pause --all` stops them without a loss",
+        )?;
+    } else if !yes && is_running_actor(arguments) {
+        let consequence = format!("this discards the fields and schedules of the actor {name}");
+        confirmation::ask(
+            &consequence,
+            "`troupe cancel` ends its running methods and keeps them",
+        )?;
+    }
+    if target.all {
+        all_instances::kill(arguments)
+    } else {
+        kill(arguments)
+    }
+}
+
+/// An instance that the client may not read counts as one. The request to kill reports any other error.
+fn is_running_actor(arguments: &InstanceArguments) -> bool {
+    match Client::new(&arguments.client).get::<InstanceView>(&instance_path(&arguments.instance)) {
+        Ok(view) => view.model == Some(WorkerModel::Actor) && view.ended_ms.is_none(),
+        Err(error) => (error.downcast_ref::<Problem>()).is_some_and(|it| it.status == 403),
+    }
+}
+
+fn kill(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let path = instance_path(&arguments.instance);
     let accepted = Client::new(&arguments.client).delete(&path);
     let accepted: Accepted =

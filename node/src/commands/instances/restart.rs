@@ -1,9 +1,10 @@
 //! `troupe restart`: starts a new run of an instance on the deployed script, keeping its state.
 
-use api::InstanceView;
+use api::{CallRecordPage, InstanceView, Problem};
 
 use crate::arguments::{Output, RestartArguments};
 use crate::client::{Client, instance_path};
+use crate::commands::confirmation;
 use crate::commands::services::calls::records;
 use crate::output;
 
@@ -12,11 +13,15 @@ pub(in crate::commands) fn run(
         instance: arguments,
         dry_run,
         renew_keys,
+        yes,
     }: &RestartArguments,
 ) -> anyhow::Result<()> {
     let calls = records::read(arguments);
     if *dry_run {
         return preview(&calls?, arguments.client.output);
+    }
+    if !(*yes || *renew_keys) {
+        confirm(calls.as_ref(), &arguments.instance)?;
     }
     let query = if *renew_keys { "?renew_keys=true" } else { "" };
     let path = format!("{}/restart{query}", instance_path(&arguments.instance));
@@ -47,7 +52,41 @@ pub(in crate::commands) fn run(
     }
 }
 
-fn preview(calls: &api::CallRecordPage, form: Output) -> anyhow::Result<()> {
+/// Asks if the new run may repeat a call. The request to restart reports an unknown instance.
+fn confirm(calls: Result<&CallRecordPage, &anyhow::Error>, instance: &str) -> anyhow::Result<()> {
+    let repeated = match calls {
+        Ok(calls) => {
+            let known = calls
+                .repeated()
+                .map(|call| records::describe(&call.request));
+            let earlier = (calls.repeats_on_restart && calls.is_partial)
+                .then(|| "calls that its history has lost".to_owned());
+            Vec::from_iter(known.chain(earlier))
+        }
+        Err(error)
+            if error
+                .downcast_ref::<Problem>()
+                .is_some_and(|it| it.status == 404) =>
+        {
+            Vec::new()
+        }
+        Err(_) => vec!["its calls, which cannot be listed".to_owned()],
+    };
+    if repeated.is_empty() {
+        return Ok(());
+    }
+    let consequence = format!(
+        "a new run repeats with new idempotency keys:\n  {}",
+        repeated.join("\n  ")
+    );
+    let resume = format!(
+        "`troupe resume {}` continues a run where it has stopped",
+        output::shell_word(instance)
+    );
+    confirmation::ask(&consequence, &resume)
+}
+
+fn preview(calls: &CallRecordPage, form: Output) -> anyhow::Result<()> {
     if form == Output::Json {
         return output::json(&calls.repeated().collect::<Vec<_>>());
     }
@@ -59,7 +98,7 @@ fn preview(calls: &api::CallRecordPage, form: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn print_repeated(calls: &api::CallRecordPage) {
+fn print_repeated(calls: &CallRecordPage) {
     for call in calls.repeated() {
         output::line(&format!(
             "repeats   {}: {}",

@@ -120,6 +120,8 @@ class Handler:
     def invoke(self, message: Any, context: Context) -> Any:
         """Validates the input and calls the function. Raises `FinalError` if the input is invalid."""
         args = message.get("args") if self.name is not None else None
+        # JSON has `None` at the positions where the worker has passed `undefined`.
+        omitted = message.get("omitted", ()) if isinstance(args, list) else ()
         if not isinstance(args, list):
             args = [message] if self._inputs else []
         count = len(self._inputs)
@@ -129,6 +131,9 @@ class Handler:
         values = []
         for index, value in enumerate(args):
             name, adapter = self._inputs[min(index, count - 1)]
+            if index in omitted and self._required <= index < len(self._defaults):
+                values.append(self._defaults[index])
+                continue
             try:
                 values.append(value if adapter is None else validate(adapter, value))
             except ValidationError as error:

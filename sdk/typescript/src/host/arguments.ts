@@ -15,6 +15,13 @@ type Handler = Function & { [POSITION]?: ContextPosition; getMockImplementation?
 /** Returns the arguments of a handler for those of a message. */
 export type Binder = (args: readonly unknown[], ctx: Context) => unknown[];
 
+/** Returns the arguments of a message. JSON has `null` at the positions where the worker has passed `undefined`. */
+export function argumentsOf(message: { args?: unknown; omitted?: unknown }): unknown[] {
+  const { args, omitted } = message;
+  if (!Array.isArray(args)) return [message];
+  return Array.isArray(omitted) ? args.map((value, index) => (omitted.includes(index) ? undefined : value)) : args;
+}
+
 /** Prepares the calls of the handler `name` of a service. */
 export function binder(service: string, name: string, handler: Handler, position = handler[POSITION]): Binder {
   if (typeof handler.getMockImplementation === "function") {
@@ -38,8 +45,6 @@ export function binder(service: string, name: string, handler: Handler, position
   }
   return (given, ctx) => {
     const args = [...given];
-    // A worker's `undefined` arrives as `null`.
-    for (const index of signature.defaults) if (args[index] === null) args[index] = undefined;
     if (signature.role === "unknown" && args.length <= signature.index) {
       // Not a final error: the request is retried, and succeeds once the service has been corrected.
       throw new TroupeError("E-setting", `cannot tell whether ${subject} expects the context or an argument; ${advice}`);

@@ -2,7 +2,7 @@
 
 import { FinalError, TroupeError } from "../errors.js";
 import type { Deferred, Sent } from "../types.js";
-import { POSITION, binder, takesContext, type ContextPosition } from "./arguments.js";
+import { argumentsOf, POSITION, binder, takesContext, type ContextPosition } from "./arguments.js";
 import { running, type Context } from "./context.js";
 
 export interface ServiceOptions<Name extends PropertyKey = string> {
@@ -108,7 +108,7 @@ export function service(
       const known = [...byType.keys()].map(key => `\`${key}\``).join(", ");
       throw new FinalError(`\`${name}\` ${problem}; its handlers are ${known}`, { status: 404 });
     }
-    const args = handler.bind(Array.isArray(message.args) ? message.args : [message], ctx);
+    const args = handler.bind(argumentsOf(message), ctx);
     return running.run(ctx, Reflect.apply, handler.run, handlers, args);
   };
   return withStubs({ name, handle }, byType.keys());

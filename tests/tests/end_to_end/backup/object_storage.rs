@@ -159,7 +159,7 @@ fn restore_and_compare(storage: &Storage, mut new: [Node; 3], before: &[Value]) 
     let kept = storage.names();
     std::fs::create_dir_all(new[0].data().join("lost+found")).unwrap();
     let restore = format!(
-        "troupe restore {PREFIX} --identity key.txt --if-empty --data {}",
+        "troupe restore {PREFIX} --identity key.txt --resumed --if-empty --data {}",
         new[0].data().display()
     );
     storage

@@ -72,7 +72,7 @@ fn a_paused_restore_holds_requests_beyond_their_timeouts_until_it_is_resumed() {
     assert_silence(&mut world);
 
     let mut node = node("restored", directory.path(), "test", &cluster.bus().url());
-    restore(&file, &node.data(), &["--paused"])
+    restore(&file, &node.data(), &[])
         .expect_code(0)
         .prints(&["starts paused"]);
     node.start();

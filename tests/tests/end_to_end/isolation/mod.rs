@@ -54,7 +54,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
         &json!({ "key": "a" }),
     );
     echo.expect(200);
-    let killed = run(&cluster, &["kill", "--all", "Tree", "-o", "json"]).expect_code(0);
+    let killed = run(&cluster, &["kill", "--yes", "--all", "Tree", "-o", "json"]).expect_code(0);
     assert!(killed.json()["queued"].as_u64().unwrap() > 0);
     // If any queued child had survived the kill, it would spawn more and the queue would never empty.
     until("the queue of children to empty", TIMEOUT, || {
@@ -88,7 +88,7 @@ fn the_quota_of_instances_counts_all_shards_of_one_namespace() {
     for key in 6..12 {
         start(key).expect_problem(429, "E-quota");
     }
-    let killed = run(&cluster, &["kill", "--all", "Echo"]).expect_code(0);
+    let killed = run(&cluster, &["kill", "--yes", "--all", "Echo"]).expect_code(0);
     killed.prints(&["6 instances of Echo"]);
     until(
         "the shards to learn that the quota has freed up",

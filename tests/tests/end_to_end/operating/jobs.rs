@@ -149,7 +149,15 @@ fn a_batch_acts_on_exactly_the_set_of_its_dry_run_and_reports_each_failure() {
     );
     assert_eq!([status_of("k11"), status_of("k100")], ["paused", "waiting"]);
 
-    let killed = troupe(&["batch", "kill", "Waiter/k2", "Waiter/nobody", "--url", &url]);
+    let killed = troupe(&[
+        "batch",
+        "kill",
+        "--yes",
+        "Waiter/k2",
+        "Waiter/nobody",
+        "--url",
+        &url,
+    ]);
     killed.expect_code(1).prints(&[
         "1 succeeded, 1 failed",
         "Waiter/nobody",

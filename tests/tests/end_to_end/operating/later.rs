@@ -129,7 +129,7 @@ fn an_erasure_and_a_kill_of_all_instances_discard_delayed_messages() {
     );
 
     let killed = send(&cluster, "Account/bob add 1 --delay 3s");
-    succeed(&cluster, "kill --all Account");
+    succeed(&cluster, "kill --yes --all Account");
     // On a slow machine, the message may have been delivered before the kill. It must not start a run afterwards.
     until("the delay to end", TIMEOUT, || {
         (status(&killed) != "delayed").then_some(())

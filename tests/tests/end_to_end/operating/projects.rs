@@ -156,7 +156,7 @@ fn a_comparison_in_a_label_filter_is_rejected() {
     let shop = Shop::new();
     shop.expect("shop", "deploy", 0, "Till");
     shop.expect("", "call Till/a add 5", 0, "5");
-    for command in ["list Till", "list", "batch kill --worker Till"] {
+    for command in ["list Till", "list", "batch kill --yes --worker Till"] {
         for filter in ["cents>=3", "cents<=9", "cents!=3", "cents==5"] {
             shop.expect(
                 "",

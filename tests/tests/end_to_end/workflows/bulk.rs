@@ -50,7 +50,10 @@ fn an_empty_filter_changes_nothing() {
         node.post("/v1/dead-letters/discard", &filter).expect(400);
         node.post("/v1/dead-letters/retry", &filter).expect(400);
     }
-    for command in ["batch kill --key-prefix=", "dead-letters discard --code="] {
+    for command in [
+        "batch kill --yes --key-prefix=",
+        "dead-letters discard --code=",
+    ] {
         shop.troupe(command).expect_code(1).reports(&["is empty"]);
     }
     assert_eq!(shop.call("Count/1 add 0"), 5);
@@ -64,7 +67,7 @@ fn a_batch_starts_no_queued_run_that_it_ends() {
             "start Campaign --key {first} --input {first} --wait outcome"
         ))
         .expect_code(0);
-        let batch = format!("batch {action} --worker Mail --status waiting");
+        let batch = format!("batch {action} --yes --worker Mail --status waiting");
         until("the queue", TIMEOUT, || {
             let preview = shop.troupe(&format!("{batch} --dry-run -o json")).json();
             (preview["selected"] == 70 && shop.call("Count/1 add 0") == sent).then_some(())
@@ -97,7 +100,9 @@ fn a_batch_counts_only_its_effects() {
         ("kill Loud/1", [0, 1, 0]),
         ("cancel Loud/1 Loud/2", [0, 1, 1]),
     ] {
-        let batch = shop.troupe(&format!("batch {command} -o json")).json();
+        let batch = shop
+            .troupe(&format!("batch {command} --yes -o json"))
+            .json();
         let found = ["succeeded", "skipped", "failed"].map(|name| batch[name].as_u64().unwrap());
         assert_eq!(found, counts, "{command}");
     }
@@ -154,7 +159,8 @@ fn a_batch_erases_only_the_ended_runs_that_it_has_selected() {
     let node = shop.0.any().http();
     let run_and_kill = |key: &str| {
         assert_eq!(shop.call(&format!("Count/{key} add 1")), 1);
-        shop.troupe(&format!("kill Count/{key}")).expect_code(0);
+        shop.troupe(&format!("kill --yes Count/{key}"))
+            .expect_code(0);
     };
     run_and_kill("ended");
     run_and_kill("again");
@@ -189,9 +195,9 @@ fn a_batch_erases_the_dead_letters_of_its_instances_only() {
         let letters = letters();
         (letters.contains("Barrier/erased") && letters.contains("Barrier/kept")).then_some(())
     });
-    shop.troupe("kill Barrier/erased").expect_code(0);
+    shop.troupe("kill --yes Barrier/erased").expect_code(0);
 
-    shop.troupe("batch erase --worker Barrier --key-prefix erased")
+    shop.troupe("batch erase --yes --worker Barrier --key-prefix erased")
         .expect_code(0);
     let letters = letters();
     assert!(

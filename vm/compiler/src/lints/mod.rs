@@ -24,6 +24,7 @@ mod unreachable;
 mod unused_concurrency;
 pub(crate) mod walk;
 
+use vm::codes::{self, ErrorCode};
 use vm::commands::options::WorkerOptions;
 use vm::source::diagnostic::{Diagnostic, Severity};
 use vm::source::{Sources, Span};
@@ -78,11 +79,25 @@ pub(crate) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     found
 }
 
+/// The lints that predict a wrong result, a leak or a certain failure.
+const REFUSED: [ErrorCode; 12] = [
+    codes::FIXED_ZONE,
+    codes::UNKNOWN_STATE,
+    codes::INEXACT_NUMBER,
+    codes::INVALID_API_USE,
+    codes::KEY_IN_SOURCE,
+    codes::UNDECLARED_VALUE,
+    codes::SHARED_RANDOM_VALUE,
+    codes::BUILT_IN_DIFFERS,
+    codes::DEPLOY_TIME_CLOCK,
+    codes::RANDOM_KEY,
+    codes::SECRET_MAY_BE_USED,
+    codes::TIMESTAMP_AS_DURATION,
+];
+
 /// Turns the lints that predict a wrong result into errors. They remain lints, so that `troupe-ignore` can lift them.
 pub(crate) fn refuse_wrong_results(lints: &[Diagnostic]) -> Result<(), Vec<Diagnostic>> {
-    let refused = lints
-        .iter()
-        .filter(|lint| lint.code == vm::codes::RANDOM_KEY);
+    let refused = lints.iter().filter(|lint| REFUSED.contains(&lint.code));
     let as_error = |lint: &Diagnostic| Diagnostic {
         severity: Severity::Error,
         ..lint.clone()

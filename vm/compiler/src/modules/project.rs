@@ -251,7 +251,11 @@ fn parse(name: &str, text: &str) -> Result<Manifest, Box<Rejected>> {
         let message = format!("the manifest is larger than {MANIFEST_BYTES_MAX} bytes");
         return Err(rejected(name, "", 0, message));
     }
-    serde_json::from_str(text).map_err(|error| {
+    // Comments and trailing commas become spaces, so the positions of errors stay right.
+    let mut json = text.to_owned();
+    json_strip_comments::strip(&mut json)
+        .map_err(|error| rejected(name, text, 0, format!("invalid manifest: {error}")))?;
+    serde_json::from_str(&json).map_err(|error| {
         let before = text
             .split_inclusive('\n')
             .take(error.line().saturating_sub(1));

@@ -253,8 +253,8 @@ fn build(
     lints = ignores::apply(lints, &module.ignores, &module.code.sources);
     lints.sort_by_key(|lint| lint.span);
     lints.dedup();
-    crate::lints::refuse_wrong_results(&lints)?;
     fixes::attach(&mut lints, &module.code.sources);
+    crate::lints::refuse_wrong_results(&lints)?;
     let own: Vec<&str> = workers.iter().map(|worker| worker.name.as_str()).collect();
     let names_used = names_used
         .into_iter()
@@ -531,6 +531,8 @@ fn define<'p>(
         rules.discarding_waits = lowered.discarding_waits;
         secrets::add_constants(&mut rules, &code);
         rules.record_in(&mut code.operands);
+    } else {
+        vm::commands::rules::record_strictness(&mut code.operands);
     }
     let mut options = spec.options;
     options.key = spec

@@ -8,6 +8,7 @@
 
 use super::{Data, PropertyTable, TooDeep};
 use crate::text::Text;
+use crate::text::number::number_to_text;
 
 /// The name of the property that holds the tag.
 pub const TAG_PROPERTY: &str = "$troupe:tag";
@@ -204,15 +205,42 @@ impl Data {
             (Some((Tag::Error, [fields, hidden])), _) => fields
                 .refusal(preserves_values)
                 .or_else(|| hidden.refusal(true).filter(|_| preserves_values)),
-            (_, Data::Array(array)) => array
-                .items()
-                .iter()
-                .enumerate()
-                .find_map(|(at, item)| Some(item.refusal(preserves_values)?.in_item(at))),
-            (_, Data::Object(object)) => object
-                .properties()
-                .iter()
-                .find_map(|(name, value)| Some(value.refusal(preserves_values)?.in_property(name))),
+            _ => self.find_in_parts(|part| part.refusal(preserves_values)),
+        }
+    }
+
+    /// Returns the first number or date that the plain form would replace with `null`.
+    pub fn loss(&self) -> Option<Refusal> {
+        if !self.shape().needs_normalising {
+            return None;
+        }
+        match self.as_tagged() {
+            Some((Tag::Error, [fields, _])) => fields.loss(),
+            Some(_) => self.own_loss(),
+            None => self.find_in_parts(Data::loss),
+        }
+    }
+
+    /// Like [`Data::loss`], without looking into arrays and objects. The value need not be tagged.
+    pub(crate) fn own_loss(&self) -> Option<Refusal> {
+        let found = match (self.as_tagged(), self) {
+            (Some((Tag::Number, [Data::Text(text)])), _) if text.as_ascii() != Some("-0") => {
+                text.to_string()
+            }
+            (_, Data::Number(number)) if !number.is_finite() => number_to_text(*number).to_string(),
+            (Some((Tag::Date, [Data::Null])), _) => "an invalid date".to_owned(),
+            (_, Data::Date(time)) if time.is_nan() => "an invalid date".to_owned(),
+            _ => return None,
+        };
+        Some(Refusal::new(&found, "which JSON would replace with `null`"))
+    }
+
+    fn find_in_parts(&self, find: impl Fn(&Data) -> Option<Refusal>) -> Option<Refusal> {
+        match self {
+            Data::Array(array) => (array.items().iter().enumerate())
+                .find_map(|(at, item)| Some(find(item)?.in_item(at))),
+            Data::Object(object) => (object.properties().iter())
+                .find_map(|(name, value)| Some(find(value)?.in_property(name))),
             _ => None,
         }
     }

@@ -204,6 +204,17 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
+    /// Implements the operation `isGetter`. The worker is given by its name or its address.
+    pub(super) fn is_getter(&self, worker: Value<'p>, name: &String) -> bool {
+        let program = self.setting.program;
+        let definition = match (worker, worker.as_text()) {
+            (Value::Frozen(Data::Address(address)), _) => program.worker(&address.name),
+            (_, text) => text.and_then(|text| program.worker(&text.to_string())),
+        };
+        let class = definition.and_then(|it| it.class());
+        class.is_some_and(|class| class.getters.contains(name))
+    }
+
     /// Implements the operation `parameterCount`.
     pub(super) fn parameter_count(&self, method: &str) -> Value<'p> {
         let Setting {

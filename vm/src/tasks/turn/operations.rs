@@ -65,6 +65,7 @@ operations! { it;
     "parameterCount"(method: String) => it.parameter_count(&method);
     "formerMethods"(method: String) => it.former_methods(&method);
     "isHandler"(method: String) => it.setting.class.is_some_and(|class| class.handlers.contains(&method));
+    "isGetter"(worker: Value, name: String) => it.is_getter(worker, &name);
     "isConcurrent"(method: String) => it.setting.class.is_some_and(|class| class.concurrent.contains(&method));
     "failMethod"(error: Value, is_bug: Value) => it.fail_method(error, is_bug);
     "deleteSelf"() => it.request_deletion();

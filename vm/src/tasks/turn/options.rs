@@ -176,18 +176,21 @@ impl<'p> Scheduler<'_, 'p> {
     /// Reads a duration that the script has passed.
     pub(super) fn duration(&mut self, role: &str, value: &Value<'p>) -> Result<u64, Trap> {
         if let Some(number) = value.as_number() {
-            self.warn_if_timestamp(role, number);
+            self.check_timestamp(role, number)?;
         }
         self.milliseconds(role, value)
     }
 
-    pub(super) fn warn_if_timestamp(&mut self, role: &str, duration_ms: f64) {
-        let semantics = self.setting.context.semantics;
-        if let Some(warning) =
-            timestamps::warning(role, duration_ms, &self.changes.notes, semantics)
-        {
-            self.changes.notes.push(warning);
+    pub(super) fn check_timestamp(&mut self, role: &str, duration_ms: f64) -> Result<(), Trap> {
+        let Some(mistake) = timestamps::mistake(role, duration_ms) else {
+            return Ok(());
+        };
+        if self.machine.state.is_strict {
+            return Err(self.machine.coded_error(codes::DELAY_TIME, mistake));
         }
+        let notes = &mut self.changes.notes;
+        notes.extend(timestamps::warning(&mistake, notes, self.machine.semantics));
+        Ok(())
     }
 
     /// Converts a duration to milliseconds. It is rounded up, and a negative one becomes 0.

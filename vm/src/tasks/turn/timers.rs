@@ -41,7 +41,7 @@ impl<'p> Scheduler<'_, 'p> {
             return Err(self.bad_argument(name, "a function", &callback));
         }
         let number = self.machine.to_number(&delay)?;
-        self.warn_if_timestamp(name, number);
+        self.check_timestamp(name, number)?;
         let delay_ms = match delay.as_text() {
             Some(_) if number.is_nan() => self.duration(name, &delay)?,
             _ => number.clamp(0.0, DELAY_MAX_MS).ceil() as u64,

@@ -20,7 +20,12 @@ impl<'p> Scheduler<'_, 'p> {
             Target::Address(to) if to.name == "Http" && value.as_node().is_some() => {
                 self.http_request(value)
             }
-            Target::Address(to) if !value.is_undefined() => self.copy_for(Some(&to.name), value),
+            Target::Address(to) if !value.is_undefined() => {
+                let message = self.copy_for(Some(&to.name), value)?;
+                let is_service =
+                    to.key.is_none() && self.setting.program.worker(&to.name).is_none();
+                self.refuse_loss(is_service, message)
+            }
             _ => self.normalise(value),
         }
     }
@@ -28,6 +33,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Copies a request to `Http`. One accent doubles the size of a string, but not that of the body that is sent.
     fn http_request(&mut self, value: &Value<'p>) -> Result<Data, Trap> {
         let message = self.freeze_for(Some("Http"), value)?;
+        let message = self.refuse_loss(true, message)?;
         let bytes = message.shape().byte_count;
         let bytes_max = self.machine.limits.message_bytes;
         if u64::from(bytes) > bytes_max && self.machine.semantics.measures_requests_in_utf8() {
@@ -83,7 +89,17 @@ impl<'p> Scheduler<'_, 'p> {
                 .machine
                 .coded_error(codes::NOT_A_MESSAGE, refusal.to_string()));
         }
-        Ok(message)
+        self.refuse_loss(receiver.is_some_and(|worker| !worker.is_async()), message)
+    }
+
+    fn refuse_loss(&mut self, gets_json: bool, message: Data) -> Result<Data, Trap> {
+        let is_checked = gets_json && self.machine.state.is_strict;
+        match is_checked.then(|| message.loss()).flatten() {
+            Some(loss) => Err(self
+                .machine
+                .coded_error(codes::NOT_A_MESSAGE, loss.to_string())),
+            None => Ok(message),
+        }
     }
 
     fn may_preserve(&self, name: &str) -> bool {

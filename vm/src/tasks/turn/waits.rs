@@ -73,7 +73,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(super) fn sleep(&mut self, time: Value<'p>) -> Completion<'p> {
         let now_ms = self.setting.context.now_ms as f64;
-        self.warn_if_timestamp("sleep", time.as_number().unwrap_or_default());
+        self.check_timestamp("sleep", time.as_number().unwrap_or_default())?;
         let date = self.machine.node_of(&time, Class::Date);
         let time = match date {
             Some(date) => match self.machine.field(date, 0).as_number() {

@@ -39,8 +39,12 @@ impl Run<'_> {
     ) -> Result<u64, ScriptError> {
         let value = self.evaluate(milliseconds)?;
         let duration_ms = value.as_number().unwrap_or_default();
-        if let Some(warning) = timestamps::warning(role, duration_ms, &self.notes, self.semantics) {
-            self.notes.push(warning);
+        if let Some(mistake) = timestamps::mistake(role, duration_ms) {
+            if self.definition.is_strict(self.semantics) {
+                return Err(ScriptError::new(codes::DELAY_TIME, mistake));
+            }
+            let warning = timestamps::warning(&mistake, &self.notes, self.semantics);
+            self.notes.extend(warning);
         }
         let message = match value.as_number() {
             Some(number) if number <= 0.0 => return Ok(0),

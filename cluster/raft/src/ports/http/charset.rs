@@ -1,12 +1,10 @@
-//! Decodes HTTP bodies by the `charset` of their content type: UTF-8, UTF-16, and Latin-1 or Windows-1252.
+//! Decodes HTTP bodies by the `charset` of their content type, as browsers do.
 //!
 //! Bytes that are not valid in the declared charset are an error; nothing is replaced.
 
 use std::borrow::Cow;
 
-/// Bytes 0x80 to 0x9F in Windows-1252. Browsers send these under the label ISO-8859-1 too, where they would be control
-/// characters.
-const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
 /// Returns the `charset` parameter of a content type.
 #[must_use]
@@ -18,41 +16,25 @@ pub fn of(content_type: &str) -> Option<&str> {
     })
 }
 
-/// Decodes a body. Valid UTF-8 is read as UTF-8 even under a single-byte label, because many clients send that label by
-/// default, and real single-byte text with non-ASCII letters is almost never valid UTF-8.
+/// Decodes a body. Valid UTF-8 is read as UTF-8 even under the label ISO-8859-1, because many clients send that label by
+/// default, and real text in that charset with non-ASCII letters is almost never valid UTF-8.
 ///
 /// # Errors
 /// The bytes are not text in that charset, or the charset is not supported. The message names the cause.
 pub fn decode<'a>(bytes: &'a [u8], charset: Option<&str>) -> Result<Cow<'a, str>, String> {
-    let label = charset.unwrap_or("utf-8").to_ascii_lowercase();
-    let has_mark = matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
-    let mark = match label.as_str() {
-        "utf-16le" if !has_mark => Some([0xff, 0xfe]),
-        "utf-16be" if !has_mark => Some([0xfe, 0xff]),
-        _ => None,
+    let label = charset.unwrap_or("utf-8");
+    let Some(encoding) = Encoding::for_label_no_replacement(label.as_bytes()) else {
+        return Err(format!(
+            "the charset `{label}` is not supported; send UTF-8"
+        ));
     };
-    if let Some(mark) = mark {
-        let marked = [&mark, bytes].concat();
-        let text = vm::data::decode_text(&marked).map_err(|error| error.to_string())?;
-        return Ok(Cow::Owned(text.into_owned()));
+    if encoding == UTF_8 || (encoding == WINDOWS_1252 && str::from_utf8(bytes).is_ok()) {
+        return vm::data::decode_text(bytes).map_err(|error| error.to_string());
     }
-    vm::data::decode_text(bytes).or_else(|error| match label.as_str() {
-        "iso-8859-1" | "iso8859-1" | "iso_8859-1" | "latin1" | "windows-1252" | "cp1252" => {
-            Ok(bytes.iter().copied().map(windows_1252).collect())
-        }
-        "utf-8" | "utf8" | "utf-16" | "utf-16le" | "utf-16be" | "us-ascii" => {
-            Err(error.to_string())
-        }
-        _ => Err(format!(
-            "the charset `{label}` is not supported; send UTF-8, ISO-8859-1 or Windows-1252"
-        )),
-    })
-}
-
-fn windows_1252(byte: u8) -> char {
-    let index = usize::from(byte).checked_sub(0x80);
-    let special = index.and_then(|index| WINDOWS_1252.chars().nth(index));
-    special.unwrap_or(char::from(byte))
+    match encoding.decode(bytes) {
+        (text, _, false) => Ok(text),
+        (_, used, true) => Err(format!("the text is not valid {}", used.name())),
+    }
 }
 
 #[cfg(test)]
@@ -69,7 +51,9 @@ mod tests {
         assert_eq!(decode("Köln".as_bytes(), latin).unwrap(), "Köln");
         assert_eq!(decode(b"K\0\xf6\0", Some("UTF-16LE")).unwrap(), "Kö");
         assert!(decode(b"K\xf6ln", None).unwrap_err().contains("UTF-8"));
-        let unknown = decode(b"\x93\x8c", Some("Shift_JIS")).unwrap_err();
-        assert!(unknown.contains("`shift_jis` is not supported"));
+        assert_eq!(decode(b"\x93\x8c", Some("Shift_JIS")).unwrap(), "東");
+        assert!(decode(b"\x93", Some("Shift_JIS")).is_err());
+        let unknown = decode(b"\x93\x8c", Some("ebcdic")).unwrap_err();
+        assert!(unknown.contains("`ebcdic` is not supported"));
     }
 }

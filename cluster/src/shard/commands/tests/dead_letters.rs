@@ -28,40 +28,44 @@ fn a_dead_letter_is_sent_again_once() {
     assert_eq!(gone.code, codes::UNKNOWN_DEAD_LETTER);
 }
 
-#[test]
-fn dead_letters_are_bounded_and_can_be_discarded() {
+/// Returns a shard with a limit of two dead letters, which `Task` has reached.
+fn at_the_limit(semantics: vm::Semantics) -> Bench {
     let mut bench = Bench::new();
+    bench.shard.workers.routing.records.semantics = semantics;
     let limits = crate::limits::ShardLimits {
         dead_letters: 2,
         ..Default::default()
     };
     bench.one(Command::Configure(Box::new(limits)));
     bench.start("Task/a", &[Do::Complete]);
-    for _ in 0..4 {
-        bench.send("Task/a", &[]);
-    }
+    bench.send("Task/a", &[]);
+    bench.send("Task/a", &[]);
+    bench
+}
+
+fn numbers(bench: &Bench) -> Vec<u64> {
     let letters = query::dead_letters(bench.shard.store(), 0, 10).unwrap();
-    let numbers: Vec<u64> = letters.iter().map(|(number, _)| *number).collect();
-    assert_eq!(numbers, [3, 4]);
-    let gateway = bench.gateway();
-    receipt(bench.one(Command::DiscardDeadLetter(DeadLetterRequest {
-        gateway,
-        number: 3,
-    })));
-    assert_eq!(bench.dead().len(), 1);
+    letters.iter().map(|(number, _)| *number).collect()
 }
 
 #[test]
-fn removed_dead_letters_do_not_use_up_the_limit() {
-    let mut bench = Bench::new();
-    let limits = crate::limits::ShardLimits {
-        dead_letters: 2,
-        ..Default::default()
-    };
-    bench.one(Command::Configure(Box::new(limits)));
-    bench.start("Task/a", &[Do::Complete]);
+fn too_many_dead_letters_push_back_on_their_own_worker() {
+    let mut bench = at_the_limit(vm::semantics::LATEST);
+    assert_eq!(rejection(bench.send("Task/a", &[])).code, codes::BUSY);
+    assert_eq!(numbers(&bench), [1, 2]);
+    receipt(bench.send("Counter/a", &[]));
+    let gateway = bench.gateway();
+    receipt(bench.one(Command::DiscardDeadLetter(DeadLetterRequest {
+        gateway,
+        number: 1,
+    })));
     bench.send("Task/a", &[]);
-    bench.send("Task/a", &[]);
+    assert_eq!(numbers(&bench), [2, 3]);
+}
+
+#[test]
+fn an_earlier_log_evicts_the_oldest_letters_without_counting_removed_ones() {
+    let mut bench = at_the_limit(vm::Semantics::new(7));
     // Each retry fails again, under the next number.
     for number in 2..6 {
         let gateway = bench.gateway();
@@ -71,9 +75,7 @@ fn removed_dead_letters_do_not_use_up_the_limit() {
         })));
     }
     for expected in [[1, 6], [6, 7], [7, 8], [8, 9]] {
-        let letters = query::dead_letters(bench.shard.store(), 0, 10).unwrap();
-        let numbers: Vec<u64> = letters.iter().map(|(number, _)| *number).collect();
-        assert_eq!(numbers, expected);
+        assert_eq!(numbers(&bench), expected);
         bench.send("Task/a", &[]);
     }
 }

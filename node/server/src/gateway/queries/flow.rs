@@ -1,6 +1,6 @@
-//! Queries about flow control: the missed times of a schedule, waits and deadlocks.
+//! Queries about flow control: the times of a schedule, waits and deadlocks.
 //!
-//! All but the first require `Semantics::indexes_waits`.
+//! The latter two require `Semantics::indexes_waits`.
 
 use cluster::deadlock::{self, Blocked, Node};
 use cluster::query::{self, waits};
@@ -14,6 +14,15 @@ pub struct Missed(pub Address);
 
 query!(Missed -> Vec<MissedTimes>, tags(50, 50), |this, _, reader| {
     MissedTimes::of(reader, &this.0)
+});
+
+/// Queries for each of some times whether a worker's schedule has started its run.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Started(pub Address, pub Vec<u64>);
+
+query!(Started -> Vec<bool>, tags(280, 280), |this, _, reader| {
+    let has_started = |time_ms: &u64| query::has_started(reader, &this.0, *time_ms);
+    this.1.iter().map(has_started).collect::<Result<Vec<_>, _>>()
 });
 
 /// Queries the waits of a blocked run or concurrency limiter, with the run's mailbox from a position.

@@ -69,7 +69,7 @@ use migration_check::MigrationTarget;
 pub use details::{
     Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, Resumable, SendTimes,
 };
-pub use flow::{CountWaits, Missed, Suspects, WaitsFor};
+pub use flow::{CountWaits, Missed, Started, Suspects, WaitsFor};
 pub use migration_check::CheckMigration;
 pub use programs::{
     ContentsOf, ProgramsInUse, RecentPrograms, RunningByProgram, SharedProgram, SystemVersion,

@@ -142,7 +142,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
     }
     one_of! {
         Instance Instances History Output Computed Message Story Serving Program DeadLetters Sent Received Frame
-        Missed WaitsFor Suspects CountWaits FindWaiting WaitingRows
+        Missed Started WaitsFor Suspects CountWaits FindWaiting WaitingRows
         Reply ExpectedReply PreviewMigration CheckMigration InstancesByStatus Counts LastUntil StepTime
         Backlogs QuotaUsage StoredBytes Gates MailboxBusy HasReceipt
         LimitsSince TimeZonesSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken

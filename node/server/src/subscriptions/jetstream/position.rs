@@ -110,9 +110,11 @@ pub(super) async fn locate(
         Ok::<_, StreamError>(found.map(|it| it.mark))
     };
     let floor = stored.mark;
-    // A mirror or a restored copy can have another time of creation and the same messages.
+    // A mirror or a restored copy has another time of creation, and messages that are older than it.
+    let is_copied = |first: StreamMark| floor.covers(first) && first.time_ns < stream.created_ns();
     if stored.created_ns != stream.created_ns()
         && first_from(floor.sequence.max(1)).await? != Some(floor)
+        && !first_from(1).await?.is_some_and(is_copied)
     {
         return Ok(StreamMark::default());
     }

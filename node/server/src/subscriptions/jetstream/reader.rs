@@ -98,7 +98,9 @@ impl Reader<'_> {
         delivery.store_floor(gateway.shard_of(name)?).await?;
         // The messages that a stream has deleted before the first subscription were never meant for this worker.
         let has_begun = floor.sequence > 0 || consumer.find().await?.is_some();
-        let read = has_begun.then_some(floor.sequence);
+        // The stored floor lags behind the first batch.
+        let before_first = position.accepted.first().map(|it| it.sequence - 1);
+        let read = has_begun.then_some(floor.sequence).or(before_first);
         let info = self.prepare_consumer(&consumer, &stream, floor).await?;
         let epoch = delivery.reader.epoch.number;
         let source = Source::open(&consumer, info, (name, epoch), floor).await?;

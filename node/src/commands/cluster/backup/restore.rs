@@ -69,7 +69,7 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
         &arguments.data,
         arguments.cluster.clone(),
         arguments.groups,
-        arguments.paused,
+        !arguments.resumed,
         |_| {},
     ))?;
     print_restored(

@@ -6,12 +6,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use api::{
-    BatchPage, BatchView, InstanceFilter, JobStatus, MigrationPage, MigrationView, StartBatch,
-    StartMigration,
+    BatchAction, BatchPage, BatchView, InstanceFilter, JobStatus, MigrationPage, MigrationView,
+    StartBatch, StartMigration,
 };
 
 use crate::arguments::{BatchArguments, JobsArguments, MigrateArguments, Output};
 use crate::client::{Client, segment};
+use crate::commands::confirmation;
 use crate::{output, timestamps};
 use report::Job;
 
@@ -66,6 +67,20 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         dry_run: arguments.dry_run,
         ..StartBatch::new(arguments.action)
     };
+    let consequence = match arguments.action {
+        _ if arguments.yes || arguments.dry_run => None,
+        BatchAction::Kill => Some(
+            "this ends the selected runs without their undos, and discards the fields of actors",
+        ),
+        BatchAction::Restart => {
+            Some("the selected runs may repeat their calls with new idempotency keys")
+        }
+        BatchAction::Erase => Some("this erases the selected instances permanently"),
+        _ => None,
+    };
+    if let Some(consequence) = consequence {
+        confirmation::ask(consequence, "--dry-run shows the selection")?;
+    }
     run_batch(&client, &request, arguments.client.output)
 }
 

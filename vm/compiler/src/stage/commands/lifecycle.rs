@@ -74,8 +74,12 @@ pub(super) fn validate<'p>(
         ));
     }
     if let Some(schedule) = &mut options.schedule {
-        schedule.missed = missed.unwrap_or_default();
         schedule.overlap = overlap.unwrap_or_default();
+        schedule.missed = missed.unwrap_or(match schedule.overlap {
+            Overlap::Allow => Missed::All,
+            // The run of the oldest time would make the schedule skip all later ones.
+            Overlap::Skip => Missed::One,
+        });
     }
     Ok(())
 }

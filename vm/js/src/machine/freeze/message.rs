@@ -1,8 +1,8 @@
 //! Normalises outgoing messages, like `JSON.parse(JSON.stringify(message))`.
 //!
-//! Undefined properties are dropped, NaN and infinities become `null`, -0 becomes 0, dates become ISO strings, and
-//! errors become `{ name, message }`. Addresses are preserved. Maps, sets, regular expressions and functions, which
-//! JSON would silently lose, are rejected.
+//! Undefined properties are dropped, -0 becomes 0, dates become ISO strings, and errors become `{ name, message }`.
+//! Addresses are preserved. Maps, sets, regular expressions and functions, which JSON would silently lose, are rejected.
+//! So are NaN, infinities and invalid dates, which become `null` only in stored programs.
 
 use crate::data::{Data, PropertyTable};
 use crate::error::Trap;
@@ -14,6 +14,11 @@ impl Machine<'_> {
     pub(in crate::machine) fn normalise(&mut self, data: &Data) -> Result<Data, Trap> {
         if !data.shape().needs_normalising {
             return Ok(data.clone());
+        }
+        if self.state.is_strict
+            && let Some(refusal) = data.own_loss()
+        {
+            return Err(self.cannot_freeze(&refusal.to_string()));
         }
         match data {
             // Adding 0 turns -0 into 0.

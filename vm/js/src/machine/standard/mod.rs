@@ -90,6 +90,8 @@ pub struct State<'p> {
     pub compares_contents: bool,
     /// Whether a command tree is running in a program that has the runtime of workflows.
     pub is_in_tree: bool,
+    /// Whether a message is refused if JSON would replace one of its numbers or dates with `null`.
+    pub is_strict: bool,
     /// Whether a restricted program accepts the same dates as a standard one.
     pub parses_all_dates: bool,
     /// A property whose creation with a computed key sets `has_computed_watched_key`.
@@ -136,6 +138,7 @@ impl<'p> State<'p> {
             assigned_field: None,
             compares_contents: false,
             is_in_tree: false,
+            is_strict: false,
             parses_all_dates: false,
             watched_key: None,
             has_computed_watched_key: false,

@@ -108,10 +108,10 @@ fn a_batch_ends_with_the_budget_of_its_command() {
 }
 
 #[test]
-fn a_stream_waits_before_its_dead_letters_would_be_evicted() {
+fn a_stream_waits_while_its_worker_has_too_many_dead_letters() {
     let mut bench = Bench::new();
     let mut limits = ShardLimits {
-        dead_letters: 4,
+        dead_letters: 3,
         ..ShardLimits::default()
     };
     limits.turn.message_bytes = 1;

@@ -63,7 +63,7 @@ fn a_deploy_that_comes_before_the_timer_loses_no_time() {
         bench.deploy(&hourly(policy));
         bench.now_ms += 2 * HOUR_MS + HOUR_MS / 2;
         bench.deploy(&hourly(policy));
-        bench.advance(0);
+        bench.advance(10_000);
         assert_eq!(
             (runs(&bench).len(), missed(&bench).len()),
             (started, reported)
@@ -102,4 +102,46 @@ export const Report = act((self, { outbox }) => sequence([send(outbox, 1), waitF
             crate::shard::scan_all(pair.0[shard("Report")].shard.store(), crate::keys::DUE_RUN);
         assert!(due.unwrap().is_empty());
     }
+}
+
+#[test]
+fn a_backfill_leaves_out_the_times_whose_runs_have_expired() {
+    let mut bench = Bench::empty();
+    bench.deploy(&hourly(Missed::Skip));
+    for hours in [1, 1, 2, 1] {
+        bench.advance(hours * HOUR_MS);
+    }
+    receipt(control_schedule(&mut bench, ScheduleAction::Pause));
+    for key in runs(&bench) {
+        receipt(bench.kill(&format!("Report/{key}")));
+    }
+    bench.advance(8 * 24 * HOUR_MS);
+    assert_eq!(runs(&bench), Vec::<String>::new());
+    let times = (1..=5).map(|hour| hour * HOUR_MS).collect();
+    receipt(control_schedule(&mut bench, ScheduleAction::Run(times)));
+    assert_eq!(runs(&bench), ["1970-01-01T03:00:00Z"]);
+}
+
+#[test]
+fn a_missed_time_waits_for_the_end_of_the_previous_run_or_ten_seconds() {
+    let mut bench = Bench::empty();
+    bench.deploy(&hourly(Missed::All));
+    bench.advance(3 * HOUR_MS);
+    assert_eq!(runs(&bench), ["1970-01-01T01:00:00Z"]);
+    receipt(bench.kill("Report/1970-01-01T01:00:00Z"));
+    bench.advance(9_999);
+    assert_eq!(runs(&bench).len(), 2);
+    bench.advance(1);
+    assert_eq!(runs(&bench).len(), 3);
+}
+
+#[test]
+fn the_times_between_a_backup_and_its_restore_need_a_backfill() {
+    let mut bench = Bench::empty();
+    bench.deploy(&hourly(Missed::All));
+    bench.now_ms += 2 * HOUR_MS;
+    bench.one(Command::BeginIncarnation(transport::Incarnation(2)));
+    bench.advance(HOUR_MS);
+    assert_eq!(runs(&bench), ["1970-01-01T03:00:00Z"]);
+    assert_eq!(missed(&bench), [(1, 2, 2, MissReason::Unavailable)]);
 }

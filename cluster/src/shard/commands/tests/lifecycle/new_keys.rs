@@ -173,6 +173,10 @@ fn each_month_and_cluster_has_new_keys_that_a_restore_repeats() {
         for month in 0..3 {
             let mut copy = restored(&bench);
             for (at, pay) in PAYMENTS.iter().enumerate() {
+                // A scheduled time runs only once.
+                if month > 0 && at == PAYMENTS.len() - 1 {
+                    continue;
+                }
                 let key = pay(&mut bench);
                 assert!(seen.insert(key), "payment {at} in month {month}");
                 assert_eq!(pay(&mut copy), key, "payment {at} in month {month}");

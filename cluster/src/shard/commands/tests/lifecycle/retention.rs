@@ -251,3 +251,35 @@ fn expiry_removes_only_the_data_whose_retention_has_ended() {
     bench.advance(500);
     assert_eq!(found(&bench, "new@"), "");
 }
+
+#[test]
+fn a_run_with_a_failed_undo_expires_only_once_that_is_dismissed() {
+    let script = "
+        import { FinalError, saga, step, workflow } from 'troupe';
+        export const Order = workflow(() => saga(async () => {
+          await step('charge', () => 1, { undo() { throw new FinalError('no refund'); } });
+          throw new FinalError('sold out');
+        }));";
+    let mut bench = old_bench(&[]);
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    super::super::scripts::deploy(&mut bench, "order.js", script);
+    receipt(bench.start_with("Order/1", None));
+    let target = address("Order/1");
+    let exists = |bench: &Bench| {
+        query::instance(bench.shard.store(), &target)
+            .unwrap()
+            .is_some()
+    };
+    bench.advance(30 * 24 * HOUR_MS);
+    assert!(exists(&bench));
+    let gateway = bench.gateway();
+    receipt(
+        bench.one(Command::Dismiss(crate::entries::command::DismissRequest {
+            gateway,
+            target: target.clone(),
+            problem: None,
+        })),
+    );
+    bench.advance(0);
+    assert!(!exists(&bench));
+}

@@ -1,0 +1,60 @@
+//! Commands ask before they repeat or destroy, and files and keys mean what they show.
+
+use super::*;
+
+#[test]
+fn a_restart_and_a_kill_change_nothing_without_consent() {
+    let shop = Shop::with(SHOP);
+    shop.troupe(r#"start Order --key 7 --input {"cents":5}"#)
+        .expect_code(0);
+    shop.call("Order/7 pack");
+    shop.await_status("Order/7", "failed");
+    shop.troupe("restart Order/7").expect_code(1).reports(&[
+        "Ledger",
+        "troupe resume Order/7",
+        "--yes",
+    ]);
+    for command in [
+        "kill Ledger/1",
+        "kill --all Ledger",
+        "batch kill Ledger/1",
+        "batch restart Order/7",
+        "batch erase --worker Order",
+    ] {
+        shop.troupe(command).expect_code(1).reports(&["--yes"]);
+    }
+    assert_eq!(shop.call("Ledger/1 add 0"), 5);
+    shop.await_status("Order/7", "failed");
+
+    shop.troupe("kill Ledger/1 --yes").expect_code(0);
+    assert_eq!(shop.call("Ledger/1 add 0"), 0);
+}
+
+#[test]
+fn a_manifest_can_have_comments_and_a_file_of_variables_must_be_unicode() {
+    let shop =
+        Shop::with("import { actor } from 'troupe'; export const A = actor(class { a() {} });");
+    let manifest = r#"{
+      // A comment, and one that is text.
+      "variables": { "URL": "https://shop.example/* a */", /* the last */ },
+    }"#;
+    std::fs::write(shop.1.path().join("troupe.project.json"), manifest).unwrap();
+    let source = "import { actor } from 'troupe'; export const A = actor(class { a() { return process.env.URL; } });";
+    shop.deploy(source).expect_code(0);
+    assert_eq!(shop.call("A/1 a"), "https://shop.example/* a */");
+
+    std::fs::write(shop.1.path().join("latin.env"), b"URL=K\xf6ln").unwrap();
+    let refused = shop.troupe("deploy shop.js --env-file latin.env");
+    refused.expect_code(1).reports(&["latin.env", "UTF-8"]);
+}
+
+#[test]
+fn a_line_feed_in_a_label_forges_no_row() {
+    let shop = Shop::with(
+        r"import { actor } from 'troupe';
+        export const Note = actor(class { text = 'a\nNote/forged'; touch() {} }, { labels: note => ({ text: note.text }) });",
+    );
+    shop.call("Note/1 touch");
+    let listed = shop.troupe("list Note").expect_code(0).stdout;
+    assert_eq!(listed.lines().count(), 2, "{listed}");
+}
