@@ -52,7 +52,8 @@ interface Statements {
   prepare: string[];
   claims: string[];
   read: string;
-  save(result: string): string;
+  stage(result: string): string;
+  save: string;
 }
 
 interface Outcome {
@@ -63,8 +64,13 @@ interface Outcome {
 
 const RETENTION_MS = 7 * 86_400_000;
 
+// These decide who runs a statement, and what its names mean. Setting the first resets the second.
+const SETTINGS = ["session_authorization", "role", "search_path"];
+const CURRENT_SETTINGS = `ARRAY[${SETTINGS.map(name => `current_setting('${name}')`).join(", ")}]`;
+
+// All state is local to the transaction, because a pooler can run the next one in another session.
 const PREPARE = `DO $$ BEGIN
-  PERFORM set_config('troupe.in_transaction', 'on', true);
+  PERFORM set_config('troupe.settings', CAST(${CURRENT_SETTINGS} AS text), true);
   IF to_regclass('troupe.transactions') IS NULL THEN
     PERFORM pg_advisory_xact_lock(hashtext('troupe.transactions'));
     BEGIN
@@ -76,7 +82,7 @@ const PREPARE = `DO $$ BEGIN
     END;
   END IF;
 END $$`;
-const IN_TRANSACTION = "current_setting('troupe.in_transaction', true) = 'on'";
+const IN_TRANSACTION = "current_setting('troupe.settings', true) <> ''";
 
 // One in a hundred transactions deletes ten times the rows that they have added.
 const PRUNE_PROBABILITY = 0.01;
@@ -131,10 +137,15 @@ export async function transaction(
 }
 
 function checkOptions(options: TransactionOptions): void {
-  const { name: _name, retentionMs = RETENTION_MS, isolationLevel, ...unknown } = options;
-  for (const option of Object.keys(unknown)) {
-    warnOnce(`\`transaction\` ignores the unknown option \`${option}\`; use \`name\`, \`retentionMs\` or \`isolationLevel\``);
+  const advice = "use `name`, `retentionMs` or `isolationLevel`";
+  if (Object.prototype.toString.call(options) !== "[object Object]") {
+    throw new TroupeError("E-setting", `the options of \`transaction\` must be an object; ${advice}`);
   }
+  const { name = "", retentionMs = RETENTION_MS, isolationLevel, ...others } = options;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw new TroupeError("E-setting", `\`transaction\` has no option \`${unknown}\`; ${advice}`);
+  // Stored keys can have the index of a loop as their name.
+  if (typeof name !== "string" && !Number.isSafeInteger(name)) throw new TroupeError("E-setting", "`name` must be a string");
   if (!Number.isSafeInteger(retentionMs) || retentionMs <= 0) {
     throw new TroupeError("E-setting", "`retentionMs` must be a positive integer");
   }
@@ -150,20 +161,38 @@ function warnOnce(message: string): void {
 
 function statementsFor(key: string, retentionMs: number, isolationLevel: string | undefined): Statements {
   // Unlike an UPDATE, an upsert always uses the index, and takes no predicate lock on which other keys could conflict.
-  const upsert = (result: string, action: string): string => `INSERT INTO troupe.transactions (key, result, expires_at)
-    SELECT ${literal(key)}, ${result}, now() + ${retentionMs} * interval '1 millisecond' WHERE ${IN_TRANSACTION}
-    ON CONFLICT (key) ${action} RETURNING CAST(txid_current() AS text)`;
+  const upsert = (values: string, action: string): string => `INSERT INTO troupe.transactions (key, result, expires_at)
+    SELECT ${values}, now() + ${retentionMs} * interval '1 millisecond' WHERE ${IN_TRANSACTION} ON CONFLICT (key) ${action}`;
+  const claim = (action: string): string => `${upsert(`${literal(key)}, NULL`, action)} RETURNING 'claimed'`;
   return {
     prepare: isolationLevel ? [`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}`, PREPARE] : [PREPARE],
     // Both wait for a concurrent delivery to end. Only the second, which replaces an expired result, locks a stored row.
     claims: [
-      upsert("NULL", "DO NOTHING"),
-      upsert("NULL", "DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE transactions.expires_at < now()"),
+      claim("DO NOTHING"),
+      claim("DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE transactions.expires_at < now()"),
     ],
     // The literal has the collation "C", which rules out the index. The subquery yields to the column's collation.
     read: `SELECT result FROM troupe.transactions WHERE key = (SELECT ${literal(key)} COLLATE "default") AND (expires_at < now()) IS FALSE`,
-    save: result => upsert(literal(result), "DO UPDATE SET result = excluded.result"),
+    // A block has no parameters, and with literals each one would be a new entry in pg_stat_statements.
+    stage: result => `SELECT CAST(txid_current() AS text), set_config('troupe.key', ${literal(key)}, true) IS NULL,
+      set_config('troupe.result', ${literal(result)}, true) IS NULL WHERE ${IN_TRANSACTION}`,
+    save: withInitialSettings(upsert("current_setting('troupe.key'), current_setting('troupe.result')", "DO UPDATE SET result = excluded.result")),
   };
+}
+
+/**
+ * Runs a statement with the role and the search path that the transaction began with. It then restores those of the function,
+ * which deferred triggers use. In a single block, no late statement of the function can get the wrong role.
+ */
+function withInitialSettings(statement: string): string {
+  const apply = (values: string): string => `PERFORM set_config(name, value, true)
+    FROM unnest(CAST('{${SETTINGS.join(",")}}' AS text[]), ${values}) AS settings (name, value) WHERE current_setting(name) <> value`;
+  return `DO $$ DECLARE own text[] = ${CURRENT_SETTINGS}; BEGIN
+    IF (${IN_TRANSACTION}) IS NOT TRUE THEN RAISE 'the transaction has ended; await every statement in its function'; END IF;
+    ${apply("CAST(current_setting('troupe.settings') AS text[])")};
+    ${statement};
+    ${apply("own")};
+  END $$`;
 }
 
 /** Returns a committed outcome, or nothing if the library has not started a transaction. */
@@ -189,7 +218,9 @@ async function once(query: Query, statements: Statements, work: () => Promise<st
   for (const claim of statements.claims) {
     if ((await query(claim)) !== undefined) {
       const result = await work();
-      return { result, transactionId: (await query(statements.save(result))) ?? endedEarly() };
+      const transactionId = (await query(statements.stage(result))) ?? endedEarly();
+      await query(statements.save);
+      return { result, transactionId };
     }
     const stored = await query(statements.read);
     if (stored !== undefined) return { result: stored ?? endedEarly() };
