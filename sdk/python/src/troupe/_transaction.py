@@ -3,6 +3,7 @@
 sdk/typescript/src/host/transaction.ts uses the same table and statements for PostgreSQL, and explains their form.
 """
 
+import functools
 import importlib
 import inspect
 import json
@@ -10,7 +11,7 @@ import logging
 import secrets
 import sys
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -29,8 +30,10 @@ logger = logging.getLogger("troupe.host")
 
 IsolationLevel: TypeAlias = Literal["read committed", "repeatable read", "serializable"]
 
-_PREPARE = """DO $$ BEGIN
-  PERFORM set_config('troupe.in_transaction', 'on', true);
+_SETTINGS = ("session_authorization", "role", "search_path")
+_CURRENT_SETTINGS = "ARRAY[" + ", ".join(f"current_setting('{name}')" for name in _SETTINGS) + "]"
+_PREPARE = f"""DO $$ BEGIN
+  PERFORM set_config('troupe.settings', CAST({_CURRENT_SETTINGS} AS text), true);
   IF to_regclass('troupe.transactions') IS NULL THEN
     PERFORM pg_advisory_xact_lock(hashtext('troupe.transactions'));
     BEGIN
@@ -42,7 +45,7 @@ _PREPARE = """DO $$ BEGIN
     END;
   END IF;
 END $$"""
-_IN_TRANSACTION = "current_setting('troupe.in_transaction', true) = 'on'"
+_IN_TRANSACTION = "current_setting('troupe.settings', true) <> ''"
 # One in a hundred transactions deletes ten times the rows that they have added.
 _PRUNE_ONE_IN = 100
 _PRUNE = (
@@ -51,6 +54,7 @@ _PRUNE = (
       SELECT ctid FROM troupe.transactions WHERE expires_at < now()
       ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED))""",
 )
+_LATE = "the transaction has ended; await every statement in its function"
 _AUTOCOMMIT = "the database connection is not in a transaction; turn AUTOCOMMIT off"
 _ENDED_EARLY = "the function of the transaction committed or rolled back by itself, so its writes may be incomplete"
 
@@ -81,7 +85,7 @@ def transaction(
     if secrets.randbelow(_PRUNE_ONE_IN) == 0:
         with _pruning(), _begin(database) as handle:
             for text in _PRUNE:
-                handle.execute(_statement(database, text))
+                _execute(database, handle, text)
     return result
 
 
@@ -105,7 +109,7 @@ async def async_transaction(
         with _pruning():
             async with _begin_async(database) as handle:
                 for text in _PRUNE:
-                    await handle.execute(_statement(database, text))
+                    await _execute(database, handle, text)
     return result
 
 
@@ -114,10 +118,12 @@ def _once(database: Any, handle: Any, record: "_Record", work: Callable[[Any], o
         row = _claim_in_sqlite(handle, record)
         return _save_in_sqlite(handle, record, work(handle)) if row is None else _stored(row)
     for text in record.prepare:
-        handle.execute(_statement(database, text))
+        _execute(database, handle, text)
     for claim in record.claims:
         if _first_row(database, handle, claim) is not None:
-            return record.saved(_first_row(database, handle, record.save(work(handle))))
+            result = record.staged(_first_row(database, handle, record.stage(work(handle))))
+            _execute(database, handle, record.save)
+            return result
         if (row := _first_row(database, handle, record.read)) is not None:
             return _stored(row)
     raise RuntimeError(_AUTOCOMMIT)
@@ -129,10 +135,12 @@ async def _once_async(database: Any, handle: Any, record: "_Record", work: Calla
             return _stored(row)
         return await handle.run_sync(_save_in_sqlite, record, await work(handle))
     for text in record.prepare:
-        await handle.execute(_statement(database, text))
+        await _execute(database, handle, text)
     for claim in record.claims:
         if await _first_row_async(database, handle, claim) is not None:
-            return record.saved(await _first_row_async(database, handle, record.save(await work(handle))))
+            result = record.staged(await _first_row_async(database, handle, record.stage(await work(handle))))
+            await _execute(database, handle, record.save)
+            return result
         if (row := await _first_row_async(database, handle, record.read)) is not None:
             return _stored(row)
     raise RuntimeError(_AUTOCOMMIT)
@@ -144,6 +152,9 @@ class _Record:
     def __init__(self, name: str, retention: Duration, isolation_level: IsolationLevel | None) -> None:
         if isolation_level not in (None, *get_args(IsolationLevel)):
             raise ValueError(f"`isolation_level` must be one of: {', '.join(get_args(IsolationLevel))}")
+        # Stored keys can have the index of a loop as their name.
+        if not isinstance(name, (str, int)) or isinstance(name, bool):
+            raise TypeError("`name` must be a string")
         request = context()
         self._name, self._result = name, b""
         self._used_names: set[str] = vars(request).setdefault("_transaction_names", set())
@@ -151,14 +162,16 @@ class _Record:
         key = [getattr(request, "_service_name", ""), request.key, name]
         self.key = json.dumps(key, ensure_ascii=False, separators=(",", ":"))
         self.retention_ms = milliseconds(retention)
-        if self.retention_ms <= 0:
-            raise ValueError("`retention` must be positive")
+        if self.retention_ms <= 0 or isinstance(retention, bool):
+            raise ValueError("`retention` must be a positive duration")
         self._key = _literal(self.key.encode())
         isolation = [f"SET TRANSACTION ISOLATION LEVEL {isolation_level}"] if isolation_level else []
         self.prepare = [*isolation, _PREPARE]
         renew = "DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE transactions.expires_at < now()"
         # Both wait for a concurrent delivery to commit or roll back.
-        self.claims = [self._upsert("NULL", "DO NOTHING"), self._upsert("NULL", renew)]
+        self.claims = [self._upsert(f"{self._key}, NULL", f"{action} RETURNING 1") for action in ("DO NOTHING", renew)]
+        staged = "current_setting('troupe.key'), current_setting('troupe.result')"
+        self.save = _with_initial_settings(self._upsert(staged, "DO UPDATE SET result = excluded.result"))
         self.read = f"""SELECT result FROM troupe.transactions
             WHERE key = (SELECT {self._key} COLLATE "default") AND (expires_at < now()) IS FALSE"""
         # The query for the status of the transaction, once that has saved a result in PostgreSQL.
@@ -174,31 +187,48 @@ class _Record:
         if failure is not None:
             self._used_names.discard(self._name)
 
-    def _upsert(self, result: str, action: str) -> str:
+    def _upsert(self, values: str, action: str) -> str:
         return f"""INSERT INTO troupe.transactions (key, result, expires_at)
-            SELECT {self._key}, {result}, now() + {self.retention_ms} * interval '1 millisecond' WHERE {_IN_TRANSACTION}
-            ON CONFLICT (key) {action} RETURNING CAST(txid_current() AS text)"""
+            SELECT {values}, now() + {self.retention_ms} * interval '1 millisecond' WHERE {_IN_TRANSACTION}
+            ON CONFLICT (key) {action}"""
 
-    def save(self, result: object) -> str:
+    def stage(self, result: object) -> str:
         self._result = _serialized(result)
-        return self._upsert(_literal(self._result), "DO UPDATE SET result = excluded.result")
+        return f"""SELECT CAST(txid_current() AS text), set_config('troupe.key', {self._key}, true) IS NULL,
+            set_config('troupe.result', {_literal(self._result)}, true) IS NULL WHERE {_IN_TRANSACTION}"""
 
-    def saved(self, row: Any) -> Any:
+    def staged(self, row: Any) -> Any:
         if row is None:
             raise FinalError(_ENDED_EARLY, status=422)
-        self.confirmation = f"SELECT txid_status({_first_column(row)})"
+        self.confirmation = f"SELECT txid_status({row[0]})"
         return decode(self._result)
 
 
+def _with_initial_settings(statement: str) -> str:
+    """Runs a statement with the role and the search path that the transaction began with."""
+
+    def apply(values: str) -> str:
+        return f"""PERFORM set_config(name, value, true)
+            FROM unnest(CAST('{{{",".join(_SETTINGS)}}}' AS text[]), {values}) AS settings (name, value)
+            WHERE current_setting(name) <> value"""
+
+    return f"""DO $$ DECLARE own text[] = {_CURRENT_SETTINGS}; BEGIN
+        IF ({_IN_TRANSACTION}) IS NOT TRUE THEN RAISE '{_LATE}'; END IF;
+        {apply("CAST(current_setting('troupe.settings') AS text[])")};
+        {statement};
+        {apply("own")};
+    END $$"""
+
+
 def _stored(row: Any) -> Any:
-    if (result := _first_column(row)) is None:
+    if (result := row[0]) is None:
         raise FinalError(_ENDED_EARLY, status=422)
     return decode(result.encode())
 
 
 def _require_commit(row: Any) -> None:
     """The COMMIT of an aborted transaction rolls back without an error."""
-    if (status := _first_column(row)) != "committed":
+    if (status := row[0]) != "committed":
         advice = "await every statement in its function, and do not run it inside another transaction"
         raise RuntimeError(f"the transaction is {status} instead of committed; {advice}")
 
@@ -212,17 +242,20 @@ def _pruning() -> Iterator[None]:
         logger.warning("`transaction` cannot delete expired results: %s", error)
 
 
+def _execute(database: Any, handle: Any, text: str) -> Any:
+    """Returns a cursor whose rows are tuples, whichever row factory the pool has. It may need to be awaited."""
+    if _is_pool(database):
+        return handle.cursor(row_factory=lambda _: tuple).execute(text)
+    return handle.execute(importlib.import_module("sqlalchemy").text(text))
+
+
 def _first_row(database: Any, handle: Any, text: str) -> Any:
-    return handle.execute(_statement(database, text)).fetchone()
+    return _execute(database, handle, text).fetchone()
 
 
 async def _first_row_async(database: Any, handle: Any, text: str) -> Any:
-    row = (await handle.execute(_statement(database, text))).fetchone()
+    row = (await _execute(database, handle, text)).fetchone()
     return await row if inspect.isawaitable(row) else row
-
-
-def _first_column(row: Any) -> Any:
-    return next(iter(row.values())) if isinstance(row, Mapping) else row[0]
 
 
 def _serialized(result: object) -> bytes:
@@ -298,17 +331,16 @@ def _is_pool(database: Any) -> bool:
     return False
 
 
-def _statement(database: Any, text: str) -> Any:
-    return text if _is_pool(database) else importlib.import_module("sqlalchemy").text(text)
-
-
 @contextmanager
 def _begin(database: Any) -> Iterator[Any]:
     manager = database.connection() if _is_pool(database) else database.begin()
     if not isinstance(manager, AbstractContextManager):
         raise TypeError("an asynchronous database needs `await troupe.async_transaction(…)`")
-    with manager as handle, handle.transaction() if _is_pool(database) else nullcontext(), _no_silent_rollback():
-        yield handle
+    with manager as handle, handle.transaction() if _is_pool(database) else nullcontext():
+        if not _is_pool(database):
+            _configure_sqlalchemy(handle)
+        with _borrowed(handle) if _is_pool(database) else nullcontext(handle) as guarded, _no_silent_rollback():
+            yield guarded
 
 
 @asynccontextmanager
@@ -317,8 +349,73 @@ async def _begin_async(database: Any) -> AsyncIterator[Any]:
     if not isinstance(manager, AbstractAsyncContextManager):
         raise TypeError("a synchronous database needs `troupe.transaction(…)`")
     async with manager as handle, handle.transaction() if _is_pool(database) else nullcontext():
-        with _no_silent_rollback():
-            yield handle
+        if not _is_pool(database):
+            await handle.run_sync(_configure_sqlalchemy)
+        with _borrowed(handle) if _is_pool(database) else nullcontext(handle) as guarded, _no_silent_rollback():
+            yield guarded
+
+
+def _suspend_prepared_statements(connection: Any) -> Callable[..., None]:
+    """Returns a function that restores the connection's settings.
+
+    psycopg and asyncpg name their prepared statements with a counter. Behind a pooler, the next transaction can have
+    another session, in which the same name is a statement of another client.
+    """
+    unnamed = {
+        "prepare_threshold": None,
+        # SQLAlchemy's adapter for asyncpg has no public way to change these on an open connection.
+        "_prepared_statement_cache": None,
+        "_prepared_statement_name_func": lambda: "",
+    }
+    previous = {name: getattr(connection, name) for name in unnamed if hasattr(connection, name)}
+    for name in previous:
+        setattr(connection, name, unnamed[name])
+
+    def restore(*_: object) -> None:
+        while previous:
+            setattr(connection, *previous.popitem())
+
+    return restore
+
+
+def _configure_sqlalchemy(handle: Any) -> None:
+    connection = _connection(handle)
+    if connection is not handle:
+        # A late statement would begin another transaction, which nothing commits.
+        handle.autobegin = False
+    pooled = connection.connection
+    is_asyncpg = connection.dialect.driver == "asyncpg"
+    restore = _suspend_prepared_statements(pooled.dbapi_connection if is_asyncpg else pooled.driver_connection)
+    # A session still writes while it commits, so only these events follow its last statement.
+    for event in ("commit", "rollback"):
+        importlib.import_module("sqlalchemy.event").listen(connection, event, restore)
+
+
+@contextmanager
+def _borrowed(connection: Any) -> Iterator[Any]:
+    """Yields a second object for a connection of psycopg, which refuses statements after the block.
+
+    They would otherwise commit on their own, or run in the transaction of the next borrower.
+    """
+    guarded: Any = object.__new__(_guarded_class(connection.__class__))
+    guarded.__dict__, guarded.is_borrowed = vars(connection), True
+    restore = _suspend_prepared_statements(connection)
+    try:
+        yield guarded
+    finally:
+        guarded.is_borrowed = False
+        restore()
+
+
+@functools.cache
+def _guarded_class(base: Any) -> Any:
+    # Connections and their cursors send everything through `wait`, once they hold the connection's lock.
+    def wait(self: Any, *args: object, **options: object) -> Any:
+        if not self.is_borrowed:
+            raise RuntimeError(_LATE)
+        return base.wait(self, *args, **options)
+
+    return type(base.__name__, (base,), {"__slots__": ("is_borrowed",), "wait": wait, "__del__": lambda _: None})
 
 
 @contextmanager
