@@ -10,7 +10,7 @@ from testbed import Testbed, main, run
 
 def test(testbed: Testbed) -> None:
     database = Postgres(testbed, "--fsync=off")
-    database.sql("CREATE TABLE orders (id serial)")
+    database.sql((SOURCES / "schema.sql").read_text())
     run(PYTHON, SOURCES / "test_helper.py", env=database.variables)
     print("the Python tests passed")
     print(run("node", "--test-reporter=spec", compiled(testbed, "helper.test.mts"), env=database.variables))

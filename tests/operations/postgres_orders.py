@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Writes orders to PostgreSQL through the SDKs' transaction helpers, while nodes, services and the database crash.
 
-The table has no unique constraint, so only the helpers keep an order from being written twice.
+The table has no unique constraint, so only the helpers keep an order from being written twice. Before that, each
+library writes through PgBouncer in transaction mode, which must be installed.
 
 Exit code: 0 if it passed, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
@@ -21,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from postgres_testbed import PYTHON, SOURCES, Postgres, compiled
+from postgres_testbed import PYTHON, SOURCES, Postgres, compiled, start_pgbouncer
 from testbed import HOST, NETWORK_ERRORS, Failure, Server, Testbed, main, run
 
 SERVICES = ["Pg", "Drizzle", "Kysely", "Knex", "PostgresJs", "Psycopg", "AsyncPsycopg", "Alchemy", "AsyncAlchemy"]
@@ -67,9 +68,23 @@ def outcome(nodes: list[Server], worker: str, key: object, config: object) -> An
     return ended["result"]
 
 
+def write_through_pgbouncer(testbed: Testbed, database: Postgres) -> None:
+    database.sql("CREATE TABLE pooled (handler text)")
+    env = {**database.variables, "DATABASE_URL": start_pgbouncer(testbed, database)}
+    program = compiled(testbed, "pooled.mts")
+    # The second round consists of duplicates.
+    for _ in range(2):
+        run(PYTHON, SOURCES / "pooled.py", env=env)
+        run("node", program, env=env)
+    if (counts := database.sql("SELECT DISTINCT count(*) FROM pooled GROUP BY handler")) != ["40"]:
+        raise Failure(f"through PgBouncer, 40 requests for each handler wrote {counts} rows")
+    print("each handler wrote its own rows through PgBouncer")
+
+
 def drill(options: argparse.Namespace, testbed: Testbed) -> None:
     troupe, database = options.troupe.resolve(), Postgres(testbed)
     database.sql("CREATE TABLE orders (line serial, id integer)")
+    write_through_pgbouncer(testbed, database)
     bus = testbed.start_nats().url
     nodes = [testbed.start_node(f"node-{at}", [troupe], bus=bus, expect=3, round_trip_ms=100) for at in (1, 2, 3)]
     urls = ",".join(node.await_ready().url for node in nodes)

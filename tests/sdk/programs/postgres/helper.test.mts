@@ -1,9 +1,14 @@
 // The TypeScript tests of tests/operations/postgres_helper.py.
 import assert from "node:assert/strict";
 import { after, beforeEach, describe, mock, test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { PGlite } from "@electric-sql/pglite";
 import { type TransactionOptions, transaction } from "@troupe/sdk";
 import { drizzle } from "drizzle-orm/node-postgres";
+import { drizzle as drizzleOnPostgresJs } from "drizzle-orm/postgres-js";
+import createKnex from "knex";
 import pg from "pg";
+import postgres from "postgres";
 import { type Query, close, deliver, knex, kysely, libraries, pool, postgresJs, url } from "./libraries.mjs";
 
 const INSERT = "INSERT INTO orders DEFAULT VALUES RETURNING id";
@@ -14,7 +19,7 @@ mock.method(Math, "random", () => (prunes ? 0 : 0.5));
 
 beforeEach(async () => {
   prunes = false;
-  await pool.query("DROP SCHEMA IF EXISTS troupe CASCADE; TRUNCATE orders RESTART IDENTITY");
+  await pool.query("DROP SCHEMA IF EXISTS troupe CASCADE; TRUNCATE orders, app.notes RESTART IDENTITY");
 });
 after(close);
 
@@ -48,6 +53,22 @@ for (const [library, transact] of Object.entries(libraries)) describe(library, (
     let leaked!: Query;
     await assert.rejects(run("a", query => (leaked = query)("SELECT 1 / 0")));
     await assert.rejects(insert(leaked));
+  });
+
+  for (const change of ["ROLE", "SESSION AUTHORIZATION"]) test(`SET LOCAL ${change} lasts until the commit, and needs no grant`, async () => {
+    const write = async (query: Query) => {
+      await query(`SET LOCAL ${change} tenant`);
+      await query("SET LOCAL search_path = app");
+      return (await query("INSERT INTO notes DEFAULT VALUES RETURNING id"))[0].id;
+    };
+    assert.deepEqual([await run("a", write), await run("a", write), await run("b")], [1, 1, 1]);
+    assert.deepEqual((await pool.query("SELECT author, committer FROM app.notes")).rows, [{ author: "tenant", committer: "tenant" }]);
+  });
+
+  test("a duplicate gets the same result", async () => {
+    for (const [key, result] of [{ snake_case: ['{"a":1}'] }, [1], "12", "✓", null].entries()) {
+      assert.deepEqual([await run(`${key}`, async () => result), await run(`${key}`)], [result, result]);
+    }
   });
 
   test("the isolation level applies to one transaction", async () => {
@@ -88,6 +109,54 @@ for (const collation of ["default", "C"]) test(`a released table with the collat
   assert.doesNotMatch(plans, /Seq Scan/);
 });
 
+test("the result is saved with the role that the connection had", async t => {
+  const gateway = new pg.Pool({ connectionString: url.replace("postgres@", "gateway@"), options: "-c role=postgres" });
+  t.after(() => gateway.end());
+  await deliver("a", () => transaction(gateway, async client => void (await client.query("SET LOCAL ROLE tenant"))));
+  assert.equal(await count("troupe.transactions"), 1);
+});
+
+test("transforms apply to the function's statements only", async t => {
+  const wrap = (value: unknown) => ({ wrapped: value });
+  const hooked = createKnex({ client: "pg", connection: url, postProcessResponse: answer => wrap(answer.rows) });
+  const sql = postgres(url, { onnotice() {}, transform: { value: wrap, row: wrap } });
+  t.after(() => Promise.all([hooked.destroy(), sql.end()]));
+  const plugin = { transformQuery: ({ node }: any) => node, transformResult: async ({ result }: any) => ({ rows: [wrap(result.rows)] }) };
+  const cases: [unknown, () => Promise<unknown>][] = [
+    [wrap([{ id: 1 }]), () => transaction(hooked, async tx => tx.raw(INSERT))],
+    [[wrap({ id: wrap(2) })], () => transaction(sql, async tx => tx.unsafe(INSERT))],
+    [[wrap({ id: wrap(3) })], () => transaction(drizzleOnPostgresJs(sql), async tx => tx.execute(INSERT))],
+    [[wrap([{ id: 4 }])], () => transaction(kysely.withPlugin(plugin), tx => tx.insertInto("orders").defaultValues().returning("id").execute())],
+  ];
+  for (const [key, [result, handler]] of cases.entries()) {
+    assert.deepEqual([await deliver(`${key}`, handler), await deliver(`${key}`, handler)], [result, result]);
+  }
+  assert.equal(await count("orders"), cases.length);
+});
+
+test("postgres.js keeps its fragments and savepoints, and prepares nothing", async t => {
+  const sql = postgres(url, { onnotice() {}, max: 1 });
+  t.after(() => sql.end());
+  const prepared = await deliver("a", () => transaction(sql, async tx => {
+    await tx.savepoint(inner => inner`INSERT INTO orders VALUES (1 / ${0})`).catch(() => {});
+    await tx.savepoint(inner => inner`INSERT INTO ${inner("orders")} ${inner({ id: 1 })}`);
+    await tx`INSERT INTO orders ${tx`VALUES (${2})`}`;
+    return tx`SELECT name FROM pg_prepared_statements WHERE statement LIKE 'INSERT%'`;
+  }));
+  assert.deepEqual([prepared, await count("orders"), sql.options.prepare], [[], 2, true]);
+});
+
+test("PGlite supports roles, and refuses a query that would wait forever", async t => {
+  // Optimizing its WebAssembly would add seconds.
+  setFlagsFromString("--liftoff-only");
+  const database = await PGlite.create();
+  t.after(() => database.close());
+  await database.exec("CREATE ROLE tenant");
+  await assert.rejects(deliver("a", () => transaction(database, () => database.query("SELECT 1"))), /use the argument/);
+  const run = (result: number) => deliver("a", () => transaction(database, tx => tx.query("SET LOCAL ROLE tenant").then(() => result)));
+  assert.deepEqual(await Promise.all([run(1), run(2)]), [1, 1]);
+});
+
 test("a query builder can be the result", async () => {
   const rows: { id: number }[][] = [
     await deliver("a", () => transaction(kysely, tx => tx.insertInto("orders").values({ id: 7 }).returning("id").execute())),
@@ -111,11 +180,8 @@ test("other databases and open transactions are refused", async () => {
   await Promise.all([knex.transaction(nested), kysely.transaction().execute(nested), postgresJs.begin(nested), drizzle(pool).transaction(nested)]);
 });
 
-test("an unknown option warns once, and an unknown isolation level fails", async t => {
-  const warn = t.mock.method(process, "emitWarning", () => {});
-  const run = (options: object) => deliver("a", () => libraries.Pg(insert, options));
-  assert.deepEqual([await run({ retention: "30d" }), await run({ retention: "30d" })], [1, 1]);
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(String(warn.mock.calls[0].arguments[0]), /unknown option `retention`/);
-  await assert.rejects(run({ isolationLevel: "snapshot" }), /must be one of/);
+test("a wrong option is refused before anything is written", async () => {
+  const wrong = [{ retention: "30d" }, { retentionMs: "30d" }, { isolationLevel: "snapshot" }, { name: {} }, "serializable", 5, null, []];
+  for (const options of wrong) await assert.rejects(deliver("a", () => libraries.Pg(insert, options as any)), { code: "E-setting" });
+  assert.equal(await count("orders"), 0);
 });

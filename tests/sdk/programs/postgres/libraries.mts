@@ -3,7 +3,7 @@ import { type Context, type TransactionOptions, service, transaction } from "@tr
 import { drizzle } from "drizzle-orm/node-postgres";
 import { drizzle as drizzleOnPostgresJs } from "drizzle-orm/postgres-js";
 import createKnex from "knex";
-import { CamelCasePlugin, Kysely, PostgresDialect, sql } from "kysely";
+import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, WithSchemaPlugin, sql } from "kysely";
 import pg from "pg";
 import postgres from "postgres";
 
@@ -15,7 +15,7 @@ export const pool = new pg.Pool({ connectionString: url });
 pool.on("error", () => {}).on("connect", client => client.on("error", () => {}));
 export const kysely = new Kysely<{ orders: { id: number } }>({
   dialect: new PostgresDialect({ pool }),
-  plugins: [new CamelCasePlugin()],
+  plugins: [new CamelCasePlugin(), new ParseJSONResultsPlugin(), new WithSchemaPlugin("public")],
 });
 export const knex = createKnex({ client: "pg", connection: url });
 export const postgresJs = postgres(url, { onnotice() {} });

@@ -8,7 +8,7 @@ from unittest import mock
 
 import psycopg
 import troupe
-from psycopg.rows import dict_row
+from psycopg.rows import scalar_row
 from psycopg_pool import AsyncConnectionPool, ConnectionPool
 from sqlalchemy import create_engine, text
 from sqlalchemy.ext.asyncio import create_async_engine
@@ -26,7 +26,7 @@ class Library:
     def setUp(self):
         self.admin = psycopg.connect(URL, autocommit=True)
         self.addCleanup(self.admin.close)
-        self.admin.execute("DROP SCHEMA IF EXISTS troupe CASCADE; TRUNCATE orders RESTART IDENTITY")
+        self.admin.execute("DROP SCHEMA IF EXISTS troupe CASCADE; TRUNCATE orders, app.notes RESTART IDENTITY")
 
     def count(self, table):
         return self.admin.execute(f"SELECT count(*) FROM {table}").fetchone()[0]
@@ -51,6 +51,34 @@ class Library:
         with self.assertRaisesRegex(ValueError, "must be one of"):
             await self.deliver("c", isolation_level="snapshot")
 
+    async def test_a_wrong_option_is_refused(self):
+        for options in ({"retention_ms": 1}, {"retention": "soon"}, {"retention": True}, {"name": 1.5}):
+            with self.assertRaises((TypeError, ValueError)):
+                await self.deliver("a", **options)
+        self.assertEqual(self.count("orders"), 0)
+
+    async def test_a_duplicate_gets_the_same_result(self):
+        self.assertEqual([await self.deliver("a", "SELECT 123"), await self.deliver("a")], [123, 123])
+
+    async def test_a_local_role_lasts_until_the_commit_and_needs_no_grant(self):
+        write = """INSERT INTO app.notes (author) SELECT set_config('role', 'tenant', true)
+            WHERE set_config('search_path', 'app', true) <> '' RETURNING id"""
+        self.assertEqual([await self.deliver(key, write) for key in "aab"], [1, 1, 2])
+        self.assertEqual(self.admin.execute("SELECT committer FROM app.notes").fetchall(), [("tenant",)] * 2)
+
+    async def test_no_statement_depends_on_the_session(self):
+        for key in range(30):
+            await self.deliver(str(key))
+        prepared = "SELECT count(*) FROM pg_prepared_statements WHERE statement ~ 'orders|troupe'"
+        self.assertEqual(await self.deliver("a", prepared), 0)
+
+    async def test_a_statement_after_the_transaction_is_refused(self):
+        handles = []
+        with FakeContext():
+            await self.transact(lambda handle: handles.append(handle) or self.scalar(handle, "SELECT 1"))
+        with self.assertRaisesRegex(Exception, "has ended|is closed|Autobegin is disabled"):
+            await self.scalar(handles[0], INSERT)
+
     async def test_expired_results_are_deleted(self):
         await self.deliver("kept")
         self.admin.execute("INSERT INTO troupe.transactions SELECT n, '1', now() FROM generate_series(1, 1001) n")
@@ -66,11 +94,17 @@ class AsyncLibrary(Library):
 
 class Psycopg(Library, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
-        self.database = ConnectionPool(URL, open=True, kwargs={"autocommit": True, "row_factory": dict_row})
+        self.database = ConnectionPool(URL, open=True, kwargs={"autocommit": True, "row_factory": scalar_row})
         self.addCleanup(self.database.close)
 
     def scalar(self, connection, statement):
-        return connection.execute(statement).fetchone().popitem()[1]
+        return connection.execute(statement).fetchone()
+
+    async def test_the_pool_keeps_its_settings(self):
+        with ConnectionPool(URL, open=True, min_size=1, kwargs={"prepare_threshold": 2}) as pool, FakeContext():
+            self.assertTrue(troupe.transaction(pool, lambda it: isinstance(it, psycopg.Connection)))
+            with pool.connection() as connection:
+                self.assertEqual(connection.prepare_threshold, 2)
 
     async def test_the_table_is_never_scanned(self):
         plans = []
@@ -144,6 +178,12 @@ class AsyncAlchemy(AsyncLibrary, unittest.IsolatedAsyncioTestCase):
 
     async def scalar(self, connection, statement):
         return await connection.scalar(text(statement))
+
+
+class Asyncpg(AsyncAlchemy):
+    async def asyncSetUp(self):
+        self.database = create_async_engine(ALCHEMY_URL.replace("psycopg", "asyncpg"))
+        self.addAsyncCleanup(self.database.dispose)
 
 
 unittest.main()
