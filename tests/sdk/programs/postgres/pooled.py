@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import uuid
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -44,8 +45,10 @@ async def main() -> None:
         await check("AsyncPsycopg", awaited(async_pool, with_psycopg))
     engine = create_engine(URL.replace("postgres://", "postgresql+psycopg://"))
     await check("Alchemy", threaded(sessionmaker(engine), with_alchemy))
-    for driver in ("psycopg", "asyncpg"):
-        async_engine = create_async_engine(URL.replace("postgres://", f"postgresql+{driver}://"))
+    # With asyncpg, SQLAlchemy prepares statements while it connects, before a transaction can prevent it.
+    unique_names = {"prepared_statement_name_func": lambda: uuid.uuid4().hex}
+    for driver, options in (("psycopg", {}), ("asyncpg", unique_names)):
+        async_engine = create_async_engine(URL.replace("postgres://", f"postgresql+{driver}://"), connect_args=options)
         await check(f"AsyncAlchemy on {driver}", awaited(async_sessionmaker(async_engine), with_alchemy))
         await async_engine.dispose()
 
