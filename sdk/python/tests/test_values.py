@@ -136,3 +136,11 @@ def test_durations():
     for invalid in (-1, float("inf"), float("nan"), *vectors["invalid"]):
         with pytest.raises(ValueError, match="invalid duration"):
             milliseconds(invalid)
+
+
+def test_none_stays_none_and_an_undefined_argument_selects_the_default():
+    shop = troupe.Service("Shop")
+    shop.handler(lambda a=1, b=2, c=3: [a, b, c], name="run")
+    handler = shop._handlers["run"]
+    handler.prepare()
+    assert handler.invoke({"type": "run", "args": [None, None, 0], "omitted": [1]}, None) == [None, 2, 0]
