@@ -273,7 +273,7 @@ fn invalid_scripts_workers_and_messages_are_reported() {
 fn numbers_keep_their_last_bit() {
     let mut worker = start(
         "export const Sum = act((self, { outbox }) => whileLoop(() => waitFor(m => true, m =>
-           send(outbox, readState(m, m => [m + 0.2, 9007199254740993, 1e21, -0])))));",
+           send(outbox, readState(m, m => [m + 0.2, 2 ** 53 + 1, 1e21, -0])))));",
     );
     worker.process_message(0.1).unwrap();
     let sum = 0.1_f64 + 0.2;

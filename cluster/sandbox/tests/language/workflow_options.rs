@@ -52,8 +52,19 @@ fn judge(calls: &[String]) -> Vec<Verdict> {
         const name = () => String(Math.random());",
         calls.join(",\n() => ")
     );
-    let files = BTreeMap::from([("main.js".to_owned(), script)]);
-    let compiled = compile_files("main.js", &files, &BuildLimits::default())
+    let compile = |script: &str| {
+        let files = BTreeMap::from([("main.js".to_owned(), script.to_owned())]);
+        compile_files("main.js", &files, &BuildLimits::default())
+    };
+    let mut hints: BTreeMap<usize, String> = BTreeMap::new();
+    if let Err(rejected) = compile(&script) {
+        for lint in (rejected.diagnostics.iter()).filter(|lint| lint.code.code == "W0031") {
+            let line = lint.position(&rejected.sources).line as usize;
+            hints.insert(line, lint.hint.clone().unwrap());
+        }
+    }
+    let suppressed = script.replace('\n', " // troupe-ignore W0031, W0057: the run decides\n");
+    let compiled = compile(&suppressed)
         .unwrap_or_else(|rejected| panic!("{}", rejected.rendered(false).collect::<String>()));
     let end = Run::new(&compiled.program, RunOptions::default())
         .unwrap()
@@ -63,18 +74,6 @@ fn judge(calls: &[String]) -> Vec<Verdict> {
         .to_line();
     let errors: Vec<&str> = end.split('§').collect();
     assert_eq!(errors.len(), calls.len() + 2, "{end}");
-    let lints = compiled
-        .lints
-        .iter()
-        .filter(|lint| lint.code.code == "W0031");
-    let mut hints: BTreeMap<usize, String> = lints
-        .map(|lint| {
-            (
-                lint.position(&compiled.sources).line as usize,
-                lint.hint.clone().unwrap(),
-            )
-        })
-        .collect();
     (1..=calls.len())
         .map(|line| Verdict {
             hint: hints.remove(&line),

@@ -8,7 +8,9 @@ use vm::Unresolved;
 
 use crate::keys::index::{self as index_keys, truncated};
 use crate::keys::{self, decode};
-use crate::record::{Failure, InstanceRecord, ProblemKey, ProblemKind, ProblemMember};
+use crate::record::{
+    Failure, InstanceRecord, InstanceStatus, ProblemKey, ProblemKind, ProblemMember,
+};
 use crate::shard::{Records, ShardError};
 
 /// The number of groups of each kind to which one instance can belong. Further ones replace the oldest.
@@ -114,13 +116,16 @@ impl Records {
         Ok(())
     }
 
-    /// Returns whether the instance has unresolved side effects that no operator has dismissed.
+    /// Returns whether the instance has unresolved side effects that no operator has dismissed, or accepted by a kill.
     pub(in crate::shard) fn awaits_decision(
         &self,
         record: &InstanceRecord,
     ) -> Result<bool, ShardError> {
         let is_unresolved = |it: &Incident| it.problem.0.kind == ProblemKind::Unresolved;
+        // A cancelled run has the same status, but an error.
+        let is_killed = record.status == InstanceStatus::Killed && record.error.is_none();
         Ok(self.semantics.keeps_open_decisions()
+            && !is_killed
             && self.incidents(record)?.iter().any(is_unresolved))
     }
 

@@ -271,7 +271,7 @@ export const Shop = actor(class {
   #far = stub('Far', 1);
   async buy(name) {
     const own = stub(Till, 2);
-    await own.a(); await till().b(); await this.#far.c(); await service('Till').x();
+    await own.a(); await till().b(); await this.#far.c(); await service('Till').x(); // troupe-ignore W0031: no call of the actor
     send(`Till/${name}`, { type: 'd', args: [] });
     await own[name](); await pass(own);
   }

@@ -97,15 +97,13 @@ const REFUSED: [ErrorCode; 12] = [
 
 /// Turns the lints that predict a wrong result into errors. They remain lints, so that `troupe-ignore` can lift them.
 pub(crate) fn refuse_wrong_results(lints: &[Diagnostic]) -> Result<(), Vec<Diagnostic>> {
-    let refused = lints.iter().filter(|lint| REFUSED.contains(&lint.code));
-    let as_error = |lint: &Diagnostic| Diagnostic {
-        severity: Severity::Error,
-        ..lint.clone()
-    };
-    let errors: Vec<Diagnostic> = refused.map(as_error).collect();
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(errors)
+    let is_refused = |lint: &Diagnostic| REFUSED.contains(&lint.code);
+    if !lints.iter().any(is_refused) {
+        return Ok(());
     }
+    let mut all = lints.to_vec();
+    for lint in all.iter_mut().filter(|lint| is_refused(lint)) {
+        lint.severity = Severity::Error;
+    }
+    Err(all)
 }

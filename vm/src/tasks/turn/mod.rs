@@ -356,6 +356,8 @@ pub(crate) fn run_tasks(
     })
 }
 
+static NO_IMAGE: Image = Image::new();
+
 /// Takes the `withdrawal` of an earlier execution of the turn, and leaves one there if this execution does not count.
 fn run_once(
     (program, definition): (&Program, &WorkerDefinition),
@@ -366,7 +368,6 @@ fn run_once(
     observers: Observers<'_>,
     withdrawal: &mut Option<Withdrawal>,
 ) -> Turn {
-    static NO_IMAGE: Image = Image::new();
     let setting = Setting {
         program,
         definition,

@@ -206,7 +206,8 @@ fn missed_times_are_skipped_or_caught_up() {
         bench.deploy(&hourly(missed));
         bench.advance(250 * HOUR_MS + HOUR_MS / 2);
         bench.advance(0);
-        bench.advance(0);
+        // The runs never end, so each missed time waits for ten seconds.
+        (0..250).for_each(|_| bench.advance(10_000));
         let name = address("Report");
         let mut count = 0;
         let mut after = None;

@@ -15,10 +15,8 @@ impl Machine<'_> {
         if !data.shape().needs_normalising {
             return Ok(data.clone());
         }
-        if self.state.is_strict
-            && let Some(refusal) = data.own_loss()
-        {
-            return Err(self.cannot_freeze(&refusal.to_string()));
+        if self.state.is_strict {
+            self.refuse_loss(data)?;
         }
         match data {
             // Adding 0 turns -0 into 0.
@@ -63,6 +61,13 @@ impl Machine<'_> {
             Data::Map(_) | Data::Set(_) => Err(self.no_map_in_message()),
             Data::Function(_) => Err(self.no_function()),
             _ => Ok(data.clone()),
+        }
+    }
+
+    pub(in crate::machine) fn refuse_loss(&mut self, data: &Data) -> Result<(), Trap> {
+        match data.own_loss() {
+            Some(refusal) => Err(self.cannot_freeze(&refusal.to_string())),
+            None => Ok(()),
         }
     }
 

@@ -321,6 +321,11 @@ impl<'p> Machine<'p> {
             let error = self.freeze(&Value::Node(id), Purpose::State)?;
             return self.normalise(&error);
         }
+        // `toJSON` would return `null` for an invalid date.
+        if is_message && self.state.is_strict && self.node(id).class == Class::Date {
+            let date = self.view(&Value::Node(id));
+            self.refuse_loss(&date)?;
+        }
         let convert = if is_message {
             self.get(id, "toJSON")?
         } else {
