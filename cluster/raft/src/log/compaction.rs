@@ -1,6 +1,6 @@
 //! Compacts the log: copies the oldest segment's few live entries to the newest, so that the oldest can be reused.
 //!
-//! Each batch moves a bounded number of bytes. Compaction stops if most of the log is live.
+//! Each batch moves a bounded number of bytes. Compaction stops if most of the log is live, except during a wipe.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,9 +31,15 @@ impl Compaction {
         if self.paused {
             return Vec::new();
         }
-        if self.remaining.is_empty() && self.is_due(state, limits, active) {
-            self.plan(state);
+        let moves = self.take_planned(state, limits);
+        if !moves.is_empty() || !self.is_due(state, limits, active) {
+            return moves;
         }
+        self.plan(state);
+        self.take_planned(state, limits)
+    }
+
+    fn take_planned(&mut self, state: &State, limits: &LogLimits) -> Vec<Move> {
         let mut moves = Vec::new();
         let mut bytes = 0;
         let bytes_max = limits.write_bytes_max / 4;
@@ -77,10 +83,11 @@ impl Compaction {
         };
         // If more than half of the closed segments' bytes are live, compaction would write more than it frees.
         let closed_bytes = used.saturating_sub(1) * u64::from(limits.segment_bytes);
-        used > u64::from(limits.segments_pinned_max)
+        let is_sparse =
+            used > u64::from(limits.segments_pinned_max) && state.live_bytes * 2 < closed_bytes;
+        (is_sparse || state.is_wiped(*oldest))
             && *oldest != active
             && self.abandoned != Some(*oldest)
-            && state.live_bytes * 2 < closed_bytes
     }
 
     fn plan(&mut self, state: &State) {

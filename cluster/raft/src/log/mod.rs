@@ -4,8 +4,8 @@
 //! contains every completed request and a prefix of the others. Entries, votes and markers are opaque bytes here.
 //!
 //! `handle` queues requests in `state`; `writer` turns the queue into one write and one flush; `segments` prepares and
-//! reuses files; `compaction` rewrites old live entries; `recovery` reads the log at startup; `format` defines the
-//! bytes on disk.
+//! reuses files; `compaction` rewrites old live entries; `wipe` replaces all files; `recovery` reads the log at
+//! startup; `format` defines the bytes on disk.
 
 mod cache;
 mod checkpoint;
@@ -23,6 +23,7 @@ mod replay;
 mod segments;
 mod state;
 mod threads;
+mod wipe;
 mod writer;
 
 #[cfg(test)]

@@ -25,7 +25,8 @@ impl State {
     pub(super) fn needs_maintenance(&self) -> bool {
         let files = &self.files;
         let prepares = files.wanted && files.ready.is_none() && self.shortage.is_none();
-        prepares || (!files.retired.is_empty() && !files.stuck)
+        let has_used_spares = files.wipe_below.is_some() && !files.spares.is_empty();
+        prepares || ((!files.retired.is_empty() || has_used_spares) && !files.stuck)
     }
 }
 
@@ -71,7 +72,7 @@ impl Shared {
         }
         state.files.preparing = true;
         drop(state);
-        let retired = self.retire_all();
+        let retired = self.retire_all().and_then(|()| self.wipe_spares());
         let prepared = self.prepare(need);
         let mut state = self.lock();
         state.files.preparing = false;
@@ -79,7 +80,11 @@ impl Shared {
         if let Err(error) = &prepared {
             state.shortage = Some(error.clone());
         }
+        let has_work = state.continue_wipe();
         drop(state);
+        if has_work {
+            self.wake_writer();
+        }
         self.files.notify_all();
         if let Err(error) = retired {
             tracing::warn!(%error, "failed to retire a log segment; it stays on disk");
@@ -98,7 +103,11 @@ impl Shared {
                     return Ok(());
                 }
                 let spares_max = self.config.limits.segments_spare_max as usize;
-                (sequence, state.files.spares.len() < spares_max)
+                let is_reusable = state.files.wipe_below.is_none();
+                (
+                    sequence,
+                    is_reusable && state.files.spares.len() < spares_max,
+                )
             };
             let name = segment_name(sequence);
             let spare = spare_name(sequence);
@@ -116,6 +125,21 @@ impl Shared {
             if keep {
                 state.files.spares.push(spare);
             }
+        }
+    }
+
+    fn wipe_spares(&self) -> Result<(), LogError> {
+        loop {
+            let name = {
+                let files = &self.lock().files;
+                files.wipe_below.and(files.spares.last().cloned())
+            };
+            let Some(name) = name else { return Ok(()) };
+            let removed = self.disk.remove(&name);
+            removed
+                .and_then(|()| self.disk.sync_directory())
+                .map_err(|cause| LogError::io("removing", &name, &cause))?;
+            self.lock().files.spares.pop();
         }
     }
 
@@ -186,7 +210,11 @@ impl Shared {
     }
 
     fn take_spare(&self) -> Option<String> {
-        self.lock().files.spares.pop()
+        let files = &mut self.lock().files;
+        if files.wipe_below.is_some() {
+            return None;
+        }
+        files.spares.pop()
     }
 
     fn check_free_space(&self) -> Result<(), LogError> {

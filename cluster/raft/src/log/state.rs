@@ -61,6 +61,8 @@ pub(super) struct State {
     pub(super) queue: VecDeque<Request>,
     /// Whether the writer has taken a batch that is not complete yet.
     pub(super) is_writing: bool,
+    /// Whether the writer must write a batch even without a request, to advance a wipe.
+    pub(super) is_write_due: bool,
     /// The groups whose commit marker is included in the next write.
     pub(super) committed_changed: BTreeSet<GroupId>,
     /// Segments that hold records, oldest first; the last one is written to.
@@ -95,6 +97,8 @@ pub(super) struct Files {
     pub(super) stuck: bool,
     /// Names of files that can become segments.
     pub(super) spares: Vec<String>,
+    /// During a wipe, the first sequence whose segment is certain to get a new file.
+    pub(super) wipe_below: Option<u32>,
 }
 
 /// A segment with a flushed header and no record.

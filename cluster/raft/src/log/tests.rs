@@ -16,6 +16,7 @@ mod model;
 mod payloads;
 mod segments;
 mod suite;
+mod wipe;
 
 /// Returns limits that cause segment rolls, compaction and cache misses within a few records.
 pub(super) fn tiny() -> LogLimits {

@@ -30,7 +30,7 @@ pub(super) struct Active {
     pub(super) end: u32,
     /// Whether the segment has no batch yet.
     pub(super) fresh: bool,
-    /// Whether the segment was created under different limits, so that the next batch must start a new one.
+    /// Whether the next batch must start a new segment, because this one has different limits or is being wiped.
     pub(super) outgrown: bool,
     /// The previous segment's sequence number and end offset, or (0, 0).
     pub(super) previous: (u32, u32),
@@ -125,7 +125,7 @@ impl LogWriter {
                 continue;
             }
             let mut state = self.shared.lock();
-            if !state.queue.is_empty() {
+            if !state.queue.is_empty() || state.is_write_due {
                 continue;
             }
             if state.closing {
@@ -158,7 +158,7 @@ impl LogWriter {
         poll_fn(|context| {
             self.shared.waker.register(context.waker());
             let state = self.shared.lock();
-            match (state.queue.is_empty(), state.closing) {
+            match (state.queue.is_empty() && !state.is_write_due, state.closing) {
                 (false, _) => Poll::Ready(true),
                 (true, true) => Poll::Ready(false),
                 (true, false) => Poll::Pending,
@@ -170,6 +170,7 @@ impl LogWriter {
     fn drain(&mut self) -> Option<Batch> {
         let limits = &self.shared.config.limits;
         let mut state = self.shared.lock();
+        let is_due = std::mem::take(&mut state.is_write_due);
         if let Some(failure) = state.failure.clone() {
             state.committed_changed.clear();
             let requests = Vec::from(std::mem::take(&mut state.queue));
@@ -190,9 +191,12 @@ impl LogWriter {
             batch.requests.extend(state.queue.pop_front());
         }
         let closing = state.closing && !state.committed_changed.is_empty();
-        if batch.requests.is_empty() && moves.is_empty() && !closing {
+        if batch.requests.is_empty() && moves.is_empty() && !closing && !is_due {
             return None;
         }
+        // Without a prepared file, the change of segment could fail and take the batch's appends with it.
+        self.active.outgrown |=
+            state.is_wiped(self.active.header.sequence) && state.files.ready.is_some();
         // A commit marker must not reach the disk before its entries, which may still be queued.
         let marked = if state.queue.is_empty() {
             std::mem::take(&mut state.committed_changed)
@@ -424,7 +428,11 @@ impl LogWriter {
         state.evict(self.shared.config.limits.cache_bytes_max);
         state.retire_dead_segments();
         // Prepare the next segment once this one is a quarter full: soon enough for a busy node, never for an idle one.
-        state.files.wanted = self.active.end >= self.active.header.segment_bytes / 4;
+        state.files.wanted = self.active.end >= self.active.header.segment_bytes / 4
+            || state.is_wiped(self.active.header.sequence);
+        // The first batch of a segment cannot change to the next one.
+        state.is_write_due |=
+            state.is_wiped(self.active.header.sequence) && state.files.ready.is_some();
         let maintain = state.needs_maintenance();
         drop(state);
         if maintain {
