@@ -179,6 +179,8 @@ pub struct WorkerFacts {
     pub idle_ms: Option<u64>,
     /// The `retention` option: milliseconds for which an ended run is retained.
     pub retention_ms: Option<u64>,
+    /// Whether it is an actor whose `retention` also limits its history while it lives.
+    pub expires_history: bool,
     /// Whether this is a reactive function, which starts when it is read and accepts no messages.
     pub reactive: bool,
     /// Whether its instances have labels.

@@ -3,6 +3,7 @@
 //! The first byte of a key identifies its family. Numbers are big-endian, so byte order equals numeric order. Strings
 //! are escaped and terminated, so they never run into the next part.
 
+pub(crate) mod erasures;
 pub(crate) mod index;
 mod reading;
 

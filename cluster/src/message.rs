@@ -2,6 +2,7 @@
 //!
 //! Every parcel has a stamp, so it can be traced and keeps its identity when it is resent.
 
+mod erasure;
 mod permit;
 
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use vm::methods::{Interface, Signature, call_in};
 use vm::spans::SpanContext;
 use vm::{CallId, Cause, Intent, KeySalt, Renewal};
 
+pub use erasure::ErasureNotice;
 pub use permit::{Caller, PermitId, PermitNotice, PermitStep};
 
 /// The hash that identifies a program.
@@ -516,6 +518,8 @@ pub enum Parcel {
     Cancel(Cancel),
     /// A step in obtaining a permit from the limit of a service or host.
     Permit(PermitNotice),
+    /// The notice that an instance was erased. Since semantics version 8.
+    Erasure(ErasureNotice),
 }
 
 impl Parcel {
@@ -529,6 +533,7 @@ impl Parcel {
             Parcel::Call(called) => &called.spawn.stamp,
             Parcel::Cancel(cancel) => &cancel.kill.stamp,
             Parcel::Permit(notice) => &notice.stamp,
+            Parcel::Erasure(notice) => &notice.stamp,
         }
     }
 
@@ -548,6 +553,7 @@ impl Parcel {
             Parcel::Call(called) => &called.spawn.child,
             Parcel::Cancel(cancel) => &cancel.kill.target,
             Parcel::Permit(notice) => &notice.target,
+            Parcel::Erasure(notice) => &notice.erased,
         }
     }
 

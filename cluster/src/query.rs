@@ -6,7 +6,9 @@
 pub mod callers;
 pub mod calls;
 mod channels;
+mod contacts;
 mod dead_letters;
+mod erasures;
 mod history;
 mod instance_counts;
 mod instances;
@@ -36,7 +38,9 @@ pub mod waits;
 
 pub use crate::keys::QueryError;
 pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
+pub use contacts::{ContactPage, contacts};
 pub use dead_letters::{LetterCounts, LetterFilter, count_dead_letters, dead_letter, dead_letters};
+pub use erasures::{erasure_mark, erasures};
 pub use history::{HistorySize, history_size};
 pub use instance_counts::{backlog, instance_counts, instances_by_status, running_by_program};
 pub(crate) use instances::frame_before;

@@ -3,6 +3,7 @@
 //! Every record is encoded as a version byte followed by postcard. `keys` defines their keys.
 
 mod display_status;
+mod erasure;
 mod facts;
 mod failure;
 mod index;
@@ -27,6 +28,8 @@ use crate::message::{Body, Message, ProgramId};
 
 pub(crate) use display_status::{CountProgress, UNTIL_CAUGHT_UP, UNTIL_RESUMED};
 pub use display_status::{DisplayStatus, InstanceCounts};
+pub(crate) use erasure::DerivedRecord;
+pub use erasure::{AddressHash, ErasureMark, ErasureRecord, ErasureScope};
 pub use facts::{
     CallRecord, Fact, HandlerError, LAST_UNRECORDED_SEMANTICS, RecordedRequest, StepDetails,
 };
@@ -302,6 +305,11 @@ pub struct HistoryRecord {
 }
 
 impl HistoryRecord {
+    /// Returns whether the step only records the run, so that earlier steps are not needed.
+    pub(crate) fn is_checkpoint(&self) -> bool {
+        self.details.facts.contains(&Fact::Checkpoint)
+    }
+
     /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {

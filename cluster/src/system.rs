@@ -41,7 +41,9 @@ pub use webhooks::ProjectWebhooks;
 use transport::MessageId;
 
 use crate::entries::outcome::{Rejection, StateHash};
+use crate::keys;
 use crate::message::ProgramId;
+use crate::record::ErasureMark;
 use crate::store::StateStore;
 
 /// The state of the system group, backed by its store.
@@ -165,6 +167,7 @@ impl System {
             Command::UpdateJob(update) => jobs::update(current, store, update),
             Command::RedactJob(job) => jobs::redact(current, store, job),
             Command::CancelJob(id) => self.cancel_job(*id),
+            Command::MarkErasure => self.mark_erasure(),
         }
     }
 
@@ -178,6 +181,16 @@ impl System {
         Ok(())
     }
 
+    fn mark_erasure(&mut self) -> Result<(), Rejection> {
+        let mark = ErasureMark {
+            time_ms: self.state.time_ms,
+            sequence: self.state.version,
+        };
+        self.store
+            .put(&keys::erasures::MARK, keys::encode_record(&mark));
+        Ok(())
+    }
+
     fn end_pause(&mut self, grace_ms: u64) -> Result<(), Rejection> {
         let timers_from_ms = self.state.time_ms.saturating_add(grace_ms);
         pause::end(&mut self.state.pause, &mut *self.store, timers_from_ms);
@@ -188,6 +201,14 @@ impl System {
     pub fn restore(&mut self, restored: &Restored) -> Result<(), SystemError> {
         restored::apply(&mut self.state, &mut *self.store, restored);
         state::save_meta(&self.state, &mut *self.store)
+    }
+
+    /// Removes all jobs of a restored cluster, because their reports can show erased instances. The caller must commit
+    /// the store.
+    pub fn remove_jobs(&mut self) {
+        for id in std::mem::take(&mut self.state.jobs).into_keys() {
+            self.store.delete(&keys::system_job(id));
+        }
     }
 
     /// Returns the current state.

@@ -175,6 +175,12 @@ impl Client {
         Ok(response.into_body().into_reader())
     }
 
+    /// Like [`Client::get`], but streams the response body, whose size is not limited.
+    pub fn get_stream(&self, path: &str) -> anyhow::Result<impl Read + use<>> {
+        let response = self.send_idempotent(path, &|url| self.agent.get(url).call())?;
+        Ok(response.into_body().into_reader())
+    }
+
     fn address(&self, path: &str) -> anyhow::Result<String> {
         check_segments(path)?;
         let is_of_cluster = path.starts_with("/cluster") || path == "/whoami";

@@ -87,6 +87,21 @@ impl Default for MemoryLimits {
     }
 }
 
+/// How often a node looks for new erasures, and how long it then waits before it wipes its files.
+pub const WIPE_CHECK: std::time::Duration = std::time::Duration::from_secs(2);
+
+/// The pause after a wipe, as a multiple of the time that it took to rewrite the state. Wipes thus take 2% of the time.
+pub const WIPE_PAUSE_FACTOR: u32 = 50;
+
+/// The shortest pause after a wipe, which also writes new log files.
+pub const WIPE_PAUSE_MIN: std::time::Duration = std::time::Duration::from_mins(1);
+
+/// The longest pause after a wipe, which bounds the time for which erased data stays on a large node.
+pub const WIPE_PAUSE_MAX: std::time::Duration = std::time::Duration::from_hours(12);
+
+/// How long a wipe waits for a backup, a snapshot or a lagging member before it reports a problem and starts again.
+pub const WIPE_WAIT_MAX: std::time::Duration = std::time::Duration::from_mins(5);
+
 /// The number of files retained per shard that describe a diverged replica. Each has a few hundred bytes.
 pub const EVIDENCE_MAX: usize = 8;
 

@@ -128,6 +128,7 @@ impl Program for ModelProgram {
             restarts_from_start: false,
             idle_ms: worker.idle_ms,
             retention_ms: None,
+            expires_history: false,
             reactive: false,
             class: false,
             labelled: false,

@@ -134,6 +134,7 @@ impl Program for Script {
             restarts_from_start: options.restart.from == RestartFrom::Start,
             idle_ms: options.idle_ms,
             retention_ms: options.retention_ms,
+            expires_history: options.retention_ms.is_some() && worker.expires_history(),
             reactive: options.reactive,
             labelled: worker.has_labels(),
             class: worker.class().is_some(),

@@ -74,6 +74,21 @@ pub enum EraseStep {
     DeadLetters(u64),
     /// Like `Instance`, but only if this is the instance's latest run. Since semantics version 7.
     Run(RunId),
+    /// Only end the instance's run, so that it sends nothing more. Since semantics version 8, like the following.
+    Stop,
+    /// Begin to remove only the instance's history, and the unreachable objects in its heap.
+    History,
+    /// Continue to remove its history.
+    Steps(ErasedSteps),
+}
+
+/// The history steps that an erasure removes from an instance that may live on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErasedSteps {
+    /// The instance's slot, which a later instance with the same address does not have.
+    pub slot: u64,
+    /// The last step to remove.
+    pub last: u64,
 }
 
 /// The result of one step of erasing an instance.

@@ -85,7 +85,9 @@ pub(crate) fn last_conversion(
         if entry.run != record.run {
             break;
         }
-        if let TurnInput::Migrated { snapshot, .. } = entry.input {
+        if !entry.is_checkpoint()
+            && let TurnInput::Migrated { snapshot, .. } = entry.input
+        {
             let frame = frame_before_moves_until(reader, record, step, program)?;
             return Ok(frame.zip(snapshot).map(|(frame, converted)| Conversion {
                 earlier: frame.snapshot,

@@ -47,6 +47,8 @@ pub enum Fact {
     HandlerFailed(HandlerError),
     /// The turn had more facts than a step can hold.
     Truncated,
+    /// The step is no migration: it records the run without its unreachable objects. Since semantics version 8.
+    Checkpoint,
 }
 
 /// A request to a service or worker, or the start of a child.

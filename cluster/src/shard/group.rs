@@ -5,6 +5,7 @@
 //! shrinks, through `Command::Split`.
 
 mod delivery;
+mod erasures;
 pub mod parallel;
 mod programs;
 

@@ -1,6 +1,8 @@
 //! Records history steps, messages and output, and removes them when they expire.
 
+mod checkpoints;
 mod dead_letters;
+mod erasures;
 pub(super) mod frames;
 pub(super) mod outputs;
 pub(super) mod past_settings;

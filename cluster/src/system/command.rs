@@ -216,6 +216,8 @@ pub enum SystemCommand {
         /// The number of earlier confirmations, so that a late duplicate has no effect.
         after: u64,
     },
+    /// Makes all nodes wipe erased data from their files, also those without a shard. Requires semantics version 8.
+    MarkErasure,
 }
 
 /// Everything that a deploy, rollback or undeploy changes.

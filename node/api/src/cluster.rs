@@ -2,6 +2,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod compaction;
+pub(crate) mod erasures;
 pub(crate) mod groups;
 pub(crate) mod pause;
 pub(crate) mod time_zones;

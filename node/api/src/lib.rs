@@ -33,6 +33,7 @@ pub use calls::{
 };
 pub use cluster::clock::{AdvanceClock, ClockView};
 pub use cluster::compaction::{CompactionView, NodeCompaction};
+pub use cluster::erasures::{Erasure, ErasureList, ListedErasure};
 pub use cluster::groups::{GroupView, ShardRange, SplitRequest, SplitView};
 pub use cluster::pause::{RequestCount, RequestCountPage, ResumeCluster, ResumedCluster};
 pub use cluster::time_zones::{TimeZonesRequest, TimeZonesView};
@@ -86,8 +87,7 @@ pub use replay::{
     RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
 };
 pub use runs::{
-    EarlyMessage, EarlyMessagePage, Erasure, MailboxMessage, MailboxPage, RunPage, RunResult,
-    RunView,
+    EarlyMessage, EarlyMessagePage, MailboxMessage, MailboxPage, RunPage, RunResult, RunView,
 };
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{

@@ -88,23 +88,6 @@ pub struct RunView {
     pub error: Option<ErrorView>,
 }
 
-/// The amounts of data that an erasure removed.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct Erasure {
-    /// The instance, as `NAME/KEY`.
-    pub instance: String,
-    /// Whether the instance existed. Dead letters may outlive it.
-    pub found: bool,
-    /// Whether it was running and was killed.
-    pub killed: bool,
-    /// The number of history steps.
-    pub steps: u64,
-    /// The number of output values.
-    pub outputs: u64,
-    /// The number of dead letters, and of queued and delayed messages.
-    pub dead_letters: u64,
-}
-
 /// The status of a run, and its result or error once it has ended.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RunResult {

@@ -9,13 +9,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
+use api::ListedErasure;
 use cluster::engine::script::ScriptEngine;
+use cluster::record::{AddressHash, ErasureRecord, ErasureScope};
 use cluster_raft::backup::{NewCluster, RestorePorts, Restored, restore as take_apart};
 use cluster_raft::limits::LogLimits;
 use cluster_raft::ports::disk::FileDisk;
 use cluster_raft::ports::{SystemClock, SystemEntropy};
 use cluster_raft::types::NodeInfo;
 use cluster_store::{DiskSettings, DiskStores};
+use transport::ShardId;
 
 use crate::config::Config;
 use crate::data_directory::{LOCK, SUBDIRECTORIES, lock, subdirectory};
@@ -24,6 +27,19 @@ use crate::data_directory::{LOCK, SUBDIRECTORIES, lock, subdirectory};
 const MARK: &str = "restoring";
 /// The directory that a new ext4 volume contains.
 const LOST_AND_FOUND: &str = "lost+found";
+
+/// The choices of the operator who restores a backup.
+#[derive(Debug)]
+pub struct RestoreOptions {
+    /// The name of the new cluster, if not that in the backup.
+    pub cluster: Option<String>,
+    /// The number of groups, if not 1.
+    pub groups: Option<u32>,
+    /// Whether the cluster starts paused.
+    pub is_paused: bool,
+    /// The exported erasures of the old cluster.
+    pub erasures: Vec<ListedErasure>,
+}
 
 /// Returns whether a directory contains the data of a node, as opposed to nothing or an unfinished restore.
 #[must_use]
@@ -55,12 +71,10 @@ pub fn check_finished(data: &Path) -> anyhow::Result<()> {
 pub async fn restore(
     from: impl Read,
     data: &Path,
-    cluster: Option<String>,
-    groups: Option<u32>,
-    is_paused: bool,
+    options: RestoreOptions,
     progress: impl FnMut(u64),
 ) -> anyhow::Result<Restored> {
-    if let Some(cluster) = &cluster {
+    if let Some(cluster) = &options.cluster {
         let cluster = cluster.clone();
         let settings = Config::default();
         Config {
@@ -69,6 +83,8 @@ pub async fn restore(
         }
         .check()?;
     }
+    let erasures = options.erasures.iter().map(erasure_of);
+    let erasures = erasures.collect::<anyhow::Result<_>>()?;
     check_empty(data)?;
     let _lock = lock(data)?;
     mark(data)?;
@@ -84,9 +100,10 @@ pub async fn restore(
         clock: Arc::new(SystemClock),
     };
     let new = NewCluster {
-        name: cluster,
-        groups,
-        is_paused,
+        name: options.cluster,
+        groups: options.groups,
+        is_paused: options.is_paused,
+        erasures,
         info: NodeInfo {
             name: Config::default().name,
             http: String::new(),
@@ -96,6 +113,26 @@ pub async fn restore(
     let restored = take_apart(from, new, ports, progress).await?;
     unmark(data)?;
     Ok(restored)
+}
+
+fn erasure_of(listed: &ListedErasure) -> anyhow::Result<(ShardId, ErasureRecord)> {
+    let hash = u128::from_str_radix(&listed.hash, 16).ok();
+    let Some(hash) = hash.filter(|_| listed.hash.len() == 32) else {
+        bail!(
+            "the list of erasures has the invalid hash `{}`; export it again with `troupe cluster erasures`",
+            listed.hash
+        );
+    };
+    let record = ErasureRecord {
+        instance: AddressHash(hash.to_be_bytes()),
+        at_ms: listed.at_ms,
+        scope: if listed.history_only {
+            ErasureScope::History
+        } else {
+            ErasureScope::Instance
+        },
+    };
+    Ok((ShardId(listed.shard), record))
 }
 
 /// Rejects a directory that contains anything other than an unfinished restore.

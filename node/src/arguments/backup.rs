@@ -73,6 +73,9 @@ pub struct RestoreArguments {
     /// Send no requests and fire no timers until `troupe cluster resume`; `troupe cluster requests` lists what is held
     #[arg(long, conflicts_with_all = ["check", "list"])]
     pub paused: bool,
+    /// The output of `troupe cluster erasures`; the restore repeats the erasures that followed the backup
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["check", "list"])]
+    pub erasures: Option<PathBuf>,
     /// Data directory of the new node; must be empty or not exist
     #[arg(long, env = "TROUPE_DATA", value_name = "DIR", default_value = "troupe-data", value_hint = ValueHint::DirPath, value_parser = super::path())]
     pub data: PathBuf,

@@ -22,8 +22,13 @@ pub enum ClusterCommand {
     Rebalance(RebalanceArguments),
     /// Split groups of shards in half, so that they can use more nodes or cores; this cannot be undone
     Split(SplitArguments),
-    /// Remove deleted and overwritten data from the state files of all nodes now, and wait until that is done
+    /// Remove deleted and overwritten data from the state and log files of all nodes now, and wait until that is done
     Compact {
+        #[command(flatten)]
+        client: ClientArguments,
+    },
+    /// Print the list of all erasures as JSON, for `troupe restore --erasures`
+    Erasures {
         #[command(flatten)]
         client: ClientArguments,
     },

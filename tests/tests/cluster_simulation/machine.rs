@@ -270,6 +270,7 @@ impl Machine {
             name: None,
             groups: Some(self.shape.groups),
             is_paused: false,
+            erasures: Vec::new(),
             info: NodeInfo::default(),
             log_limits: self.config().log_limits,
         };

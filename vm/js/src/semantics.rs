@@ -88,5 +88,10 @@ predicates! {
         stores_stream_positions,
         /// A workflow that is a class has one span, in the trace of its start, and its methods link to that span.
         traces_whole_workflows,
+        /// An erasure is listed, reaches the reactive functions that have read the instance, and makes all nodes wipe
+        /// their files.
+        erases_everywhere,
+        /// The `retention` of an actor also limits its history while it lives.
+        expires_history,
     }
 }

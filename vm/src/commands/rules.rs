@@ -1,4 +1,4 @@
-//! The facts that the compiler records about a command tree or a reactive function.
+//! The facts that the compiler records about a worker, mostly about a command tree or a reactive function.
 //!
 //! They follow the last operand that an instruction uses, where no earlier compiler has put anything. Instructions thus
 //! keep their positions, from which idempotency keys derive, and a node of the last release can still read the program.
@@ -6,6 +6,12 @@
 use js::data::Data;
 
 use super::instruction::{Instruction, Operand};
+
+/// The last operand of a class whose `retention` also limits its history while it lives. Programs up to 0.2.0 lack it.
+#[must_use]
+pub fn expiring_history() -> Operand {
+    Operand::Value(Data::text("expiring history"))
+}
 
 /// How a tree treats unmatched messages, secrets and the values of its sources.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

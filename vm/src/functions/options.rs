@@ -115,6 +115,11 @@ impl WorkerDefinition {
         found.map(|(_, function)| function)
     }
 
+    /// Returns whether the option `retention` also limits the history of a living instance.
+    pub fn expires_history(&self) -> bool {
+        self.code.operands.last() == Some(&crate::commands::rules::expiring_history())
+    }
+
     /// Iterates over the leading instructions that declare options, such as queries and `labels`.
     pub(super) fn declarations(&self) -> impl Iterator<Item = &Instruction> {
         let instructions = self.code.instructions.iter();

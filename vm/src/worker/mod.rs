@@ -132,6 +132,16 @@ impl Worker {
         worker
     }
 
+    /// Returns a copy without the objects that the run can no longer reach.
+    #[must_use]
+    pub fn collected(&self) -> Worker {
+        let mut worker = self.clone();
+        if let Some(tasks) = &mut worker.tasks {
+            **tasks = tasks.collected();
+        }
+        worker
+    }
+
     /// Estimates the memory of an async function's or a class's heap. Also returns its size by the state limit's
     /// measure, which is close to its encoded size.
     pub fn heap_memory_bytes(&self) -> Option<(usize, usize)> {

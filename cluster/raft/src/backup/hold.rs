@@ -67,6 +67,11 @@ impl Holds {
         })
     }
 
+    /// Returns whether any backup is reading from this node.
+    pub(crate) fn is_in_use(&self) -> bool {
+        !self.held.lock().is_empty()
+    }
+
     /// Retains a section until it is released or its backup expires.
     fn insert(self: &Arc<Self>, backup: u64, group: GroupId, section: Section) {
         let mut held = self.held.lock();

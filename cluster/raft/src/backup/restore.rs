@@ -11,6 +11,7 @@ use std::sync::Arc;
 use cluster::command::Split;
 use cluster::engine::Engine;
 use cluster::placement::Layout;
+use cluster::record::ErasureRecord;
 use cluster::store::{GroupId, KeyPrefix, SharedStore, StateStore, StoreError, StoreProvider};
 use cluster::system::{Member, MemberState, SystemError};
 use cluster::{Command, Entry, EntryStamp, Outcome, ShardError, ShardGroup, ShardIdentity, System};
@@ -106,6 +107,8 @@ pub struct NewCluster {
     pub is_paused: bool,
     /// The first node.
     pub info: NodeInfo,
+    /// The erasures that the old cluster has listed, each with its shard. The restore repeats those after the backup.
+    pub erasures: Vec<(ShardId, ErasureRecord)>,
     /// The log limits.
     pub log_limits: LogLimits,
 }
@@ -119,6 +122,8 @@ pub struct Restored {
     pub name: String,
     /// Whether the cluster starts paused, on request or because it was paused when the backup was taken.
     pub is_paused: bool,
+    /// The number of erasures that the restore has repeated.
+    pub erasures: usize,
     /// The header and totals of the backup.
     pub from: Summary,
 }
@@ -162,6 +167,7 @@ pub async fn restore<R: Read>(
         node: identity.node,
         info: new.info,
         is_paused: new.is_paused,
+        erasures: new.erasures,
     };
     let groups = new.groups.unwrap_or(1);
     if !(1..=head.shard_count).contains(&groups) {
@@ -172,7 +178,7 @@ pub async fn restore<R: Read>(
     if system.state().semantics.separates_large_values() {
         ports.stores.use_value_files();
     }
-    restorer
+    let erasures = restorer
         .shards(&mut source, (&system, has_prefixes))
         .await?;
     let is_paused = system.state().is_paused();
@@ -183,6 +189,7 @@ pub async fn restore<R: Read>(
         cluster,
         name,
         is_paused,
+        erasures,
         from: source.reader.finish(|_| {})?,
     })
 }
@@ -200,6 +207,7 @@ struct Restorer<'a> {
     node: u64,
     info: NodeInfo,
     is_paused: bool,
+    erasures: Vec<(ShardId, ErasureRecord)>,
 }
 
 impl Restorer<'_> {
@@ -239,6 +247,9 @@ impl Restorer<'_> {
             groups,
             is_paused: self.is_paused,
         })?;
+        if !self.erasures.is_empty() {
+            system.remove_jobs();
+        }
         let position = self.position(unit)?;
         let store = system.store_mut();
         position.write(store, KeyPrefix::NONE);
@@ -249,11 +260,12 @@ impl Restorer<'_> {
     }
 
     /// Loads all shards into one store, brings them to the cut, and then splits the store into the new groups.
+    /// Returns the number of repeated erasures.
     async fn shards<R: Read, P: FnMut(u64)>(
         &self,
         source: &mut Source<R, P>,
         (system, has_prefixes): (&System, bool),
-    ) -> Result<(), RestoreError> {
+    ) -> Result<usize, RestoreError> {
         let (state, count) = (system.state(), self.head.shard_count);
         let mut store = SharedStore::new(self.ports.stores.open(group_of(ShardId(0)))?);
         let sections = source.load_shards(&mut store, has_prefixes)??;
@@ -268,6 +280,10 @@ impl Restorer<'_> {
         let mut all = self.open((0..count, Incarnation(1)), state.layout(), &store)?;
         all.each_mut().for_each(|shard| shard.adopt(self.cluster));
         all.merge_programs()?;
+        let erasures = match self.erasures.as_slice() {
+            [] => 0,
+            erasures => all.repeat_erasures(erasures, self.entropy())?,
+        };
         self.complete(&mut all, system)?;
         let position = self.position(unit.max(store.committed()) + 1)?;
         for first in state.groups.keys() {
@@ -284,7 +300,7 @@ impl Restorer<'_> {
             self.start_log(group, &position).await?;
             self.incarnations.record(group, assignment.incarnation)?;
         }
-        Ok(())
+        Ok(erasures)
     }
 
     fn open(
@@ -333,11 +349,9 @@ impl Restorer<'_> {
         commands.push(Command::Select(ShardId(0)));
         let groups = system.state().groups.keys().rev();
         commands.extend(groups.map(|first| Command::Split(Split::at(*first))));
-        let mut entropy = [0; 16];
-        self.ports.entropy.fill(&mut entropy);
         let stamp = EntryStamp {
             time_ms: all.time_ms(),
-            entropy,
+            entropy: self.entropy(),
         };
         for outcome in all.apply(&Entry { stamp, commands })?.outcomes {
             if let Outcome::Rejected(refusal) = outcome {
@@ -345,6 +359,12 @@ impl Restorer<'_> {
             }
         }
         Ok(())
+    }
+
+    fn entropy(&self) -> [u8; 16] {
+        let mut entropy = [0; 16];
+        self.ports.entropy.fill(&mut entropy);
+        entropy
     }
 
     /// Returns the raft position of a group that has applied `unit` entries, with this node as its only member.

@@ -248,19 +248,39 @@ impl Group {
 
     /// Removes the applied entries from the log, except those that a member still lacks.
     pub(crate) async fn purge_applied(&self) {
+        let applied = self.snapshot_applied().await;
+        let matched = self.metrics().replication.into_iter().flatten();
+        if let Some(last) = matched.map(|(_, it)| it.index()).fold(applied, Option::min) {
+            // This only fails if the replica has stopped, which is reported when it is used.
+            let _ = self.purge_through(last).await;
+        }
+    }
+
+    /// Waits for a snapshot of all entries that are applied now, and returns the index of the last one.
+    pub(crate) async fn snapshot_applied(&self) -> Option<u64> {
         let raft = &self.inner.raft;
-        let applied = self.metrics().last_applied;
+        let applied = self.inner.host.last_applied();
         let mut snapshots = raft.watch_snapshot_progress();
-        // These only fail if the replica has stopped, which is reported when it is used.
         while snapshots.get() < applied && raft.trigger().snapshot().await.is_ok() {
             // A snapshot that was already being built may be too old.
             let built = snapshots.wait_until(|now| *now >= applied);
             let _ = tokio::time::timeout(Duration::from_secs(1), built).await;
         }
-        let matched = self.metrics().replication.into_iter().flatten();
-        if let Some(last) = matched.map(|(_, it)| it).fold(applied, Option::min) {
-            let _ = raft.trigger().purge_log(last.index()).await;
+        applied.index()
+    }
+
+    /// Removes the entries up to `last`, which a snapshot must cover, and waits until the log has dropped them.
+    ///
+    /// # Errors
+    /// `Stopped`.
+    pub(crate) async fn purge_through(&self, last: u64) -> Result<(), GroupError> {
+        let raft = &self.inner.raft;
+        while self.metrics().purged.index() < Some(last) {
+            let triggered = raft.trigger().purge_log(last).await;
+            triggered.map_err(|error| stopped(self.inner.id, &error))?;
+            tokio::time::sleep(PURGE_POLL).await;
         }
+        Ok(())
     }
 
     /// Returns whether this node is the leader.
@@ -575,6 +595,9 @@ impl Group {
 /// How long `elect_soon` keeps trying, and its initial delay.
 const FIRST_ELECTION: Duration = Duration::from_secs(2);
 const FIRST_ELECTION_PAUSE: Duration = Duration::from_millis(25);
+
+/// The interval at which a requested purge is checked.
+const PURGE_POLL: Duration = Duration::from_millis(50);
 
 /// The delay before retrying a write that arrived before the leader's first lease.
 const LEASE_PAUSE: Duration = Duration::from_millis(3);

@@ -361,9 +361,9 @@ impl Groups {
     ) -> BoxFuture<'_, Result<Compaction, ProposeError>> {
         Box::pin(async move {
             if node == self.local() {
-                return Ok(
-                    requests::compaction(self.router(), &*self.inner.parts.stores, start).await,
-                );
+                let parts = &self.inner.parts;
+                let (stores, log) = (&*parts.stores, &parts.opener.log);
+                return Ok(requests::compaction(self.router(), stores, log, start).await);
             }
             let (endpoint, request) = (&self.router().endpoint, Request::Compaction { start });
             match rpc::call(

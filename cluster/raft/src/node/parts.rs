@@ -17,6 +17,7 @@ use crate::group::opener::Opener;
 use crate::group::replica::OpenReplicas;
 use crate::group::retention::Retention;
 use crate::heartbeat::ReportTrigger;
+use crate::ports::disk::Disk;
 use crate::records::identity::IdentityStore;
 use crate::records::incarnations::Incarnations;
 use crate::records::quarantine::Quarantine;
@@ -32,6 +33,7 @@ use crate::status::{Overview, TurnStatus};
 
 pub(super) struct Parts {
     pub(super) identity_store: Arc<IdentityStore>,
+    pub(super) identity_disk: Arc<dyn Disk>,
     /// Opens groups, and owns the log, network and memory budget that they share.
     pub(super) opener: Arc<Opener>,
     pub(super) router: Arc<Router>,
@@ -104,6 +106,7 @@ impl Parts {
             turns: turn_status(config, ports, prepared, &router),
             network: Arc::clone(&prepared.network),
             other_problems: OnceLock::new(),
+            wipe_failure: Mutex::default(),
         });
         let system = SystemGroup {
             engine: Arc::clone(&ports.engine),
@@ -137,6 +140,7 @@ impl Parts {
             unwanted: Mutex::default(),
         });
         Ok(Self {
+            identity_disk: Arc::clone(disk),
             stores: Arc::clone(&ports.stores),
             identity_store: Arc::clone(&prepared.identity_store),
             opener,

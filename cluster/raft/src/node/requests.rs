@@ -10,6 +10,7 @@ use transport::ClusterId;
 
 use crate::backup::Holds;
 use crate::errors::ProposeError;
+use crate::log::Log;
 use crate::membership::discovery;
 use crate::payloads::Payloads;
 use crate::records::identity::IdentityStore;
@@ -28,6 +29,7 @@ pub(crate) struct RequestHandler {
     pub(crate) holds: Arc<Holds>,
     pub(crate) payloads: Arc<Payloads>,
     pub(crate) stores: Arc<dyn StoreProvider>,
+    pub(crate) log: Log,
     pub(crate) info: NodeInfo,
 }
 
@@ -35,10 +37,13 @@ pub(crate) struct RequestHandler {
 pub(super) async fn compaction(
     router: &Router,
     stores: &dyn StoreProvider,
+    log: &Log,
     start: bool,
 ) -> Compaction {
     if !start {
-        return stores.compaction();
+        let mut state = stores.compaction();
+        state.is_running |= log.is_wiping() && log.check_accepting().is_ok();
+        return state;
     }
     // A replica that has not applied an erasure yet would keep the data.
     let groups = Vec::from_iter(router.states.borrow().groups.keys().copied());
@@ -55,6 +60,8 @@ pub(super) async fn compaction(
         .await
         .is_err();
     stores.start_compaction();
+    // On a full disk, only the stores can free space. The log is then wiped by the next automatic wipe.
+    let _ = log.start_wipe();
     let mut state = stores.compaction();
     if is_behind {
         (state.is_running, state.problem) = (
@@ -93,7 +100,7 @@ impl RequestHandler {
             }
             Request::Join { member, cluster } => self.join(member, cluster).await,
             Request::Compaction { start } => Ok(Response::Compaction(
-                compaction(&self.router, &*self.stores, start).await,
+                compaction(&self.router, &*self.stores, &self.log, start).await,
             )),
             Request::Identify => Ok(Response::Identity(self.info.clone())),
             Request::Promise(proposal) => Ok(discovery::promise(&self.identity_store, &proposal)),

@@ -46,6 +46,7 @@ pub(super) async fn start(
         identity_store: Arc::clone(&prepared.identity_store),
         handler: Arc::clone(handler),
         stores: Arc::clone(&ports.stores),
+        log: prepared.log.clone(),
         info: config.info.clone(),
     });
     let requests = rpc::serve(&router.endpoint, request_handler).await?;

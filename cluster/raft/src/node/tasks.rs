@@ -86,6 +86,12 @@ impl Tasks {
         ));
         self.spawn(health::payloads::run(payloads, log(), router()));
         self.spawn(health::formats::enable(router(), Arc::clone(&parts.stores)));
+        self.spawn(health::erasures::run(health::erasures::Wiper {
+            overview: Arc::clone(&parts.overview),
+            stores: Arc::clone(&parts.stores),
+            holds: Arc::clone(&parts.backups.holds),
+            disk: Arc::clone(&parts.identity_disk),
+        }));
         self.spawn(moves::run(router()));
         self.spawn(splits::run(router()));
         self.spawn(health::removal::watch(router()));

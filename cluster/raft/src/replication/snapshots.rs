@@ -44,6 +44,8 @@ pub(super) struct Incoming {
     bytes: u64,
     spool: Spool,
     received: Received,
+    /// When the latest chunk arrived.
+    used: Instant,
 }
 
 impl Incoming {
@@ -349,6 +351,19 @@ pub(super) fn list(network: &Network, group: ReplicaAddress, after: &[u8]) -> Ve
     incoming.received.page(after)
 }
 
+impl Network {
+    /// Deletes the files of the incoming snapshots that have stalled. Returns whether no other is left.
+    pub(crate) fn discard_stalled_snapshots(&self) -> bool {
+        let stall = 2 * self.timing.chunk_deadline;
+        let mut all = self.incoming.lock();
+        let stalled = Vec::from_iter(all.extract_if(.., |_, it| it.used.elapsed() > stall));
+        let is_empty = all.is_empty();
+        drop(all);
+        drop(stalled);
+        is_empty
+    }
+}
+
 /// Stores a chunk, and installs the snapshot after the last one.
 pub(super) async fn receive(
     network: &Network,
@@ -441,6 +456,7 @@ async fn store(
         return Err(failed(&format!("cannot store the snapshot: {error}")));
     }
     incoming.next += 1;
+    incoming.used = Instant::now();
     incoming.bytes += bytes;
     Ok(incoming)
 }
@@ -475,6 +491,7 @@ fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Opti
         bytes: 0,
         spool,
         received,
+        used: Instant::now(),
     })
 }
 

@@ -184,6 +184,11 @@ impl Host {
         }
     }
 
+    /// Returns read access to the whole store.
+    pub(crate) fn reader(&self) -> &dyn StateReader {
+        &*self.reader
+    }
+
     /// Returns the id of the last applied entry.
     pub fn last_applied(&self) -> Option<LogId> {
         self.applied().last

@@ -51,6 +51,10 @@ impl Overview {
             Problem::error("replica", text)
         }));
         problems.extend(self.outdated_system_replica());
+        problems.extend(self.wipe_failure.lock().as_ref().map(|reason| {
+            let text = format!("its files still contain erased data: {reason}");
+            Problem::warning("erasure", text)
+        }));
         problems.extend(
             self.other_problems
                 .get()

@@ -41,6 +41,8 @@ pub(crate) struct Overview {
     pub(crate) network: Arc<crate::replication::Network>,
     pub(crate) turns: TurnStatus,
     pub(crate) other_problems: OnceLock<ProblemSource>,
+    /// The reason why the last wipe has left erased data in this node's files.
+    pub(crate) wipe_failure: parking_lot::Mutex<Option<String>>,
 }
 
 impl Overview {

@@ -63,6 +63,7 @@ pub(crate) async fn restore_into(machine: &Machine, file: &[u8], groups: Option<
         name: None,
         groups,
         is_paused: false,
+        erasures: Vec::new(),
         info: NodeInfo::default(),
         log_limits: settings.log_limits,
     };

@@ -159,6 +159,12 @@ impl<'a> RunView<'a> {
         Some(worker.without_config().encode(program).into())
     }
 
+    /// Encodes the run without its unreachable objects.
+    pub(crate) fn collected_snapshot(self) -> Option<Bytes> {
+        let (program, worker) = self.0?;
+        Some(worker.collected().encode(program).into())
+    }
+
     /// Estimates the memory of a run that is encoded in `run_bytes`, unless it is a command tree. It visits every object.
     pub(crate) fn memory_bytes(self, run_bytes: usize, weight_of_byte: usize) -> Option<usize> {
         let (memory, stored) = self.0?.1.heap_memory_bytes()?;

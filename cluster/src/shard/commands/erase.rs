@@ -9,7 +9,9 @@ use crate::entries::command::{Erase, EraseStep};
 use crate::entries::outcome::{Erased, Outcome, Rejection};
 use crate::message::Kill;
 use crate::query;
-use crate::record::{Failure, InstanceStatus, MessageFate};
+use crate::record::{
+    AddressHash, ErasureRecord, ErasureScope, Failure, InstanceStatus, MessageFate,
+};
 use crate::shard::requests::operations::OperationPart;
 use crate::shard::{Records, ShardError, Workers};
 
@@ -23,9 +25,12 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
     }
     let part = match erase.step {
         EraseStep::DeadLetters(_) => OperationPart::LetterErasure(erase.stamp.id),
-        EraseStep::Find | EraseStep::Instance(_) | EraseStep::Run(_) => {
-            OperationPart::Erasure(erase.stamp.id)
-        }
+        EraseStep::Find
+        | EraseStep::Instance(_)
+        | EraseStep::Run(_)
+        | EraseStep::History
+        | EraseStep::Steps(_) => OperationPart::Erasure(erase.stamp.id),
+        EraseStep::Stop => return apply_step(workers, erase),
     };
     let earlier = match workers.routing.records.recorded_outcome(part)? {
         Some(Outcome::Erased(total)) if total.next.is_none() => return Ok(Outcome::Erased(total)),
@@ -60,18 +65,117 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
 
 fn apply_step(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
     let target = &erase.target;
-    if let EraseStep::DeadLetters(from) = erase.step {
-        return erase_dead_letters(&mut workers.routing.records, target, from).map(Outcome::Erased);
+    let outcome = match erase.step {
+        EraseStep::Stop => return stop(workers, erase),
+        EraseStep::DeadLetters(from) => Outcome::Erased(erase_dead_letters(
+            &mut workers.routing.records,
+            target,
+            from,
+        )?),
+        EraseStep::History | EraseStep::Steps(_) => Outcome::Erased(erase_history(workers, erase)?),
+        EraseStep::Find | EraseStep::Instance(_) | EraseStep::Run(_) => {
+            erase_instance(workers, erase)?
+        }
+    };
+    let records = &mut workers.routing.records;
+    if records.semantics.erases_everywhere() && matches!(outcome, Outcome::Erased(_)) {
+        records.mark_erasure();
     }
+    Ok(outcome)
+}
+
+/// Lists an erasure that is complete in this shard. That of a whole instance is also announced.
+fn conclude(workers: &mut Workers, erase: &Erase, scope: ErasureScope) -> Result<(), ShardError> {
+    let routing = &mut workers.routing;
+    if !routing.records.semantics.erases_everywhere() {
+        return Ok(());
+    }
+    routing.records.list_erasure(&ErasureRecord {
+        instance: AddressHash::of(&erase.target),
+        at_ms: erase.stamp.time.millis(),
+        scope,
+    });
+    if scope == ErasureScope::Instance {
+        routing.announce_erasure(&erase.target, &erase.stamp, &[])?;
+    }
+    workers.run_queue()
+}
+
+fn erase_history(workers: &mut Workers, erase: &Erase) -> Result<Erased, ShardError> {
+    let steps = match erase.step {
+        EraseStep::Steps(steps) => Some(steps),
+        _ => workers.detach_history(&erase.target)?,
+    };
+    let mut erased = Erased {
+        found: steps.is_some(),
+        ..Erased::default()
+    };
+    match steps {
+        Some(steps) if !workers.erase_steps(&erase.target, steps, &mut erased)? => {
+            erased.next = Some(EraseStep::Steps(steps));
+        }
+        _ => conclude(workers, erase, ErasureScope::History)?,
+    }
+    Ok(erased)
+}
+
+fn stop(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
+    let is_running = workers.is_running(&erase.target)? == Some(true);
+    if let Some(rejection) = obstacle(workers, erase, is_running)? {
+        return Ok(Outcome::Rejected(rejection));
+    }
+    if is_running {
+        kill(workers, erase)?;
+        // A queued message would start the next run.
+        reject_mailbox(workers, &erase.target)?;
+        workers.run_queue()?;
+    }
+    Ok(Outcome::Erased(Erased {
+        killed: is_running,
+        ..Erased::default()
+    }))
+}
+
+fn obstacle(
+    workers: &mut Workers,
+    erase: &Erase,
+    is_running: bool,
+) -> Result<Option<Rejection>, ShardError> {
+    let target = &erase.target;
+    if workers.is_reactive_at(target)? {
+        let message = format!("{target} is a reactive function; it ends when it has no readers");
+        return Ok(Some(Rejection::new(codes::REACTIVE, message)));
+    }
+    Ok((is_running && !erase.force).then(|| {
+        let message =
+            format!("{target} is running; cancel it first, or force the erasure, which kills it");
+        Rejection::new(codes::RUNNING, message)
+    }))
+}
+
+fn kill(workers: &mut Workers, erase: &Erase) -> Result<(), ShardError> {
+    let stamp = workers.routing.records.own_stamp(Some(&erase.stamp));
+    workers.kill(Kill {
+        stamp,
+        from: None,
+        target: erase.target.clone(),
+    })
+}
+
+fn erase_instance(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
+    let target = &erase.target;
     let is_of_run = matches!(erase.step, EraseStep::Run(_));
     let Some((handle, instance)) = workers.take(target)? else {
         // The run's own messages went before its record. Any others wait for a later run.
         if is_of_run {
             return Ok(Outcome::Erased(Erased::default()));
         }
-        return Ok(Outcome::Erased(
-            erase_delayed(workers, erase)?.unwrap_or_default(),
-        ));
+        let erased = erase_delayed(workers, erase)?;
+        // An instance that has expired can still be in a backup, and in the history of a function.
+        if erased.is_none() && erase.step == EraseStep::Find {
+            conclude(workers, erase, ErasureScope::Instance)?;
+        }
+        return Ok(Outcome::Erased(erased.unwrap_or_default()));
     };
     let step = if is_of_run {
         EraseStep::Run(instance.record.run)
@@ -83,14 +187,8 @@ fn apply_step(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardErro
     if erase.step != step && erase.step != EraseStep::Find {
         return Ok(Outcome::Erased(Erased::default()));
     }
-    if workers.is_reactive_at(target)? {
-        let message = format!("{target} is a reactive function; it ends when it has no readers");
-        return Ok(Outcome::Rejected(Rejection::new(codes::REACTIVE, message)));
-    }
-    if is_running && !erase.force {
-        let message =
-            format!("{target} is running; cancel it first, or force the erasure, which kills it");
-        return Ok(Outcome::Rejected(Rejection::new(codes::RUNNING, message)));
+    if let Some(rejection) = obstacle(workers, erase, is_running)? {
+        return Ok(Outcome::Rejected(rejection));
     }
     if let Some(erased) = erase_delayed(workers, erase)? {
         return Ok(Outcome::Erased(erased));
@@ -102,17 +200,13 @@ fn apply_step(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardErro
     };
     if erase.step == step {
         if is_running {
-            let stamp = workers.routing.records.own_stamp(Some(&erase.stamp));
-            workers.kill(Kill {
-                stamp,
-                from: None,
-                target: target.clone(),
-            })?;
+            kill(workers, erase)?;
             erased.killed = true;
         }
         reject_mailbox(workers, target)?;
         if workers.erase_some(target, &mut erased)? {
             erased.next = None;
+            conclude(workers, erase, ErasureScope::Instance)?;
         }
         workers.run_queue()?;
     }

@@ -3,6 +3,7 @@
 //! One job removes a bounded part. If the instance is running again, only the steps of expired runs are removed. A
 //! failed daemon is retained with its state.
 
+mod living;
 mod replies;
 
 use transport::Address;
@@ -138,12 +139,36 @@ impl Workers {
         Ok(budget > 0)
     }
 
+    /// Removes a bounded part of the output of an instance's earlier runs. Returns whether none is left.
+    pub(in crate::shard) fn erase_earlier_output(
+        &mut self,
+        address: &Address,
+        slot: u64,
+    ) -> Result<bool, ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(true);
+        };
+        let (records, record) = (&mut self.routing.records, &mut *instance.record);
+        let mut budget = RETIRED_PER_JOB;
+        while budget > 0
+            && record.slot == slot
+            && records.remove_oldest_output(record, false, records.now_ms)?
+        {
+            budget -= 1;
+        }
+        self.cache.put(handle, instance);
+        Ok(budget > 0)
+    }
+
     fn remove_instance(
         &mut self,
         handle: CacheHandle,
         instance: &Instance,
     ) -> Result<(), ShardError> {
         self.routing.end_round(&instance.record)?;
+        if self.routing.is_indexed_function(&instance.record)? {
+            self.routing.records.unindex_sources(instance.record.slot)?;
+        }
         let (records, record) = (&mut self.routing.records, &instance.record);
         records.set_labels(record, &LabelsRecord::default())?;
         records.remove_incidents(record, |_| true)?;

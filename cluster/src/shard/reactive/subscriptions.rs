@@ -3,7 +3,7 @@
 //! A run that ends unsubscribes from all its sources. A value for a run that no longer exists is answered with an
 //! unsubscribe. A reactive function starts with its first reader, and ends after a period without readers.
 
-use transport::{Address, Stamp};
+use transport::{Address, HybridTime, Stamp};
 use vm::reactive::{Part, instance_key};
 use vm::{CallId, Intent};
 
@@ -43,6 +43,7 @@ impl Routing {
                 return self.send_value(&reader, (&reader, id), &value, &stamp, hops);
             }
         };
+        self.index_source(record, &source, stamp.time)?;
         record.sources.push(SourceRecord {
             watch,
             source: source.clone(),
@@ -245,6 +246,11 @@ impl Workers {
             self.cache.put(handle, instance);
             return self.routing.unsubscribe_stale(watch, message);
         }
+        // The subscription may predate the index.
+        if let Some(source) = &message.from {
+            self.routing
+                .index_source(&instance.record, source, HybridTime::default())?;
+        }
         self.deliver_update(handle, instance, message)
     }
 
@@ -290,7 +296,7 @@ impl Workers {
     }
 
     /// Restarts an instance in another program.
-    fn restart_in(
+    pub(super) fn restart_in(
         &mut self,
         handle: CacheHandle,
         mut instance: Box<Instance>,

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 use transport::{Address, Stamp};
 
+use crate::entries::outcome::ErasedSteps;
 use crate::keys::{self, decode, number_of};
 use crate::message::Parcel;
 use crate::record::Meta;
@@ -61,12 +62,30 @@ pub(crate) enum Job {
     Index,
     /// Continue the initial build of the index of waits.
     IndexWaits,
+    /// A window of an actor's history has ended.
+    Checkpoint(Address),
+    /// Continue to remove the expired history of a living actor.
+    ExpireHistory(Address),
+    /// Continue to remove the data of a reactive function that has read an erased instance.
+    EraseFunction {
+        function: Address,
+        steps: ErasedSteps,
+    },
 }
 
 impl Job {
     /// Returns the instance, worker or service that the job is for, whose jobs stay in order; `None` for housekeeping.
     pub(crate) fn target(&self) -> Option<&Address> {
         match self {
+            // Retention and erasure have no target, so that they proceed while the worker is paused or over its quota.
+            Job::Retire { .. }
+            | Job::Checkpoint(_)
+            | Job::ExpireHistory(_)
+            | Job::Parcel(Parcel::Erasure(_))
+            | Job::EraseFunction { .. }
+            | Job::Count
+            | Job::Index
+            | Job::IndexWaits => None,
             Job::Parcel(parcel) => Some(parcel.target()),
             Job::Wake(target)
             | Job::BackoffEnded(target)
@@ -84,8 +103,6 @@ impl Job {
             | Job::Limiter {
                 limiter: target, ..
             } => Some(target),
-            // Retention has no target, so that it frees storage even while the worker is paused or over its quota.
-            Job::Retire { .. } | Job::Count | Job::Index | Job::IndexWaits => None,
         }
     }
 }

@@ -41,6 +41,8 @@ pub(crate) enum TimerKind {
     Gate = 13,
     /// A wake-up for queued jobs that are blocked until some time, such as by a quota of turns per second.
     Lanes = 16,
+    /// The end of a window of an actor's history.
+    History = 17,
 }
 
 pub(crate) struct DueTimer {
@@ -171,6 +173,7 @@ pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<DueTimer> {
         12 => TimerKind::StepResult,
         13 => TimerKind::Gate,
         16 => TimerKind::Lanes,
+        17 => TimerKind::History,
         _ => return None,
     };
     Some(DueTimer {

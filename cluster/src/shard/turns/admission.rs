@@ -275,7 +275,9 @@ impl Workers {
                 }
                 return Ok(None);
             }
-            Parcel::Kill(_) | Parcel::Cancel(_) | Parcel::Permit(_) => return Ok(Some(parcel)),
+            Parcel::Kill(_) | Parcel::Cancel(_) | Parcel::Permit(_) | Parcel::Erasure(_) => {
+                return Ok(Some(parcel));
+            }
         };
         let Some(cause) = self.start_obstacle(&spawn.child, &spawn.stamp)? else {
             spawn.program = self

@@ -313,7 +313,7 @@ impl Records {
             stamp: parcel.stamp().clone(),
             from: match parcel {
                 Parcel::Message(message) => message.from.clone(),
-                Parcel::Spawn(_) | Parcel::Call(_) | Parcel::Permit(_) => None,
+                Parcel::Spawn(_) | Parcel::Call(_) | Parcel::Permit(_) | Parcel::Erasure(_) => None,
                 Parcel::Kill(kill) | Parcel::Cancel(Cancel { kill, .. }) => kill.from.clone(),
             },
             to: parcel.target().clone(),
@@ -334,7 +334,7 @@ impl Routing {
             Parcel::Message(message) => message.body.bytes().len(),
             Parcel::Spawn(spawn) => spawn.config.bytes().len(),
             Parcel::Call(called) => called.spawn.config.bytes().len(),
-            Parcel::Kill(_) | Parcel::Cancel(_) | Parcel::Permit(_) => 0,
+            Parcel::Kill(_) | Parcel::Cancel(_) | Parcel::Permit(_) | Parcel::Erasure(_) => 0,
         };
         // Enforce the size limit within a shard too, so that a script behaves the same wherever its target is.
         if bytes > BODY_BYTES_MAX {

@@ -90,6 +90,7 @@ impl Workers {
                 instance: due.owner,
                 ended_ms: due.timer,
             },
+            TimerKind::History => Job::Checkpoint(due.owner),
             TimerKind::Idle => Job::Idle(due.owner),
             TimerKind::Tick => Job::Tick(due.owner),
             TimerKind::Unread => Job::Unread(due.owner),

@@ -26,6 +26,9 @@ impl Workers {
             }
             Job::Service(service) => self.end_service_backoff(&service),
             Job::Retire { instance, ended_ms } => self.retire(&instance, ended_ms),
+            Job::Checkpoint(instance) => self.end_history_window(&instance),
+            Job::ExpireHistory(instance) => self.expire_history(&instance),
+            Job::EraseFunction { function, steps } => self.remove_function_data(function, steps),
             Job::Idle(instance) => self.end_if_idle(&instance),
             Job::Tick(name) => self.tick_schedule(&name),
             Job::Count => self.count_more(),
@@ -52,6 +55,7 @@ impl Workers {
             Parcel::Call(called) => self.start_called(&called),
             Parcel::Cancel(cancel) => self.cancel_within(cancel),
             Parcel::Permit(notice) => self.deliver_permit(notice),
+            Parcel::Erasure(notice) => self.erase_derived(notice),
         }
     }
 }

@@ -105,6 +105,7 @@ impl Workers {
         {
             return self.take_detour(handle, instance, trigger, detour);
         }
+        self.set_history_timer(&instance.record, &facts);
         let before = self.prepare(&mut instance, trigger, program, facts)?;
         let execute = || {
             self.routing

@@ -21,6 +21,8 @@ pub enum Permission {
     Serve,
     /// Pausing, restarting and killing instances, and handling dead letters.
     Operate,
+    /// Erasing instances.
+    Erase,
     /// Deploying and undeploying programs.
     Deploy,
     /// Changing and backing up the cluster.
@@ -49,6 +51,7 @@ impl AccessRequest<'_> {
                 | Permission::Outcome
                 | Permission::Serve
                 | Permission::Operate
+                | Permission::Erase
                 | Permission::Deploy
         )
     }
@@ -64,6 +67,7 @@ impl std::fmt::Display for AccessRequest<'_> {
             Permission::Send | Permission::Outcome => "send",
             Permission::Serve => "serve",
             Permission::Operate => "operate",
+            Permission::Erase => "erase",
             Permission::Deploy => "deploy",
         };
         match self.name.filter(|_| self.need != Permission::Deploy) {
@@ -96,6 +100,7 @@ pub(super) enum Verb {
     Read,
     Send,
     Operate,
+    Erase,
     Deploy,
 }
 
@@ -105,7 +110,7 @@ impl Grant {
         let wrong = || {
             format!(
                 "invalid permission `{text}`; expected \"admin\", \"status\", \"node\", \"read \
-                 NAMESPACE/WORKER\", \"send …\", \"operate …\", \"serve …\" or \"deploy NAMESPACE\""
+                 NAMESPACE/WORKER\", \"send …\", \"operate …\", \"erase …\", \"serve …\" or \"deploy NAMESPACE\""
             )
         };
         let (verb, scope) = match text.split_once(' ') {
@@ -127,6 +132,7 @@ impl Grant {
             "read" => Verb::Read,
             "send" => Verb::Send,
             "operate" => Verb::Operate,
+            "erase" => Verb::Erase,
             "deploy" if name.is_none() => Verb::Deploy,
             "serve" => Verb::Serve,
             _ => return Err(wrong()),
@@ -185,7 +191,11 @@ impl Verb {
                     Permission::Read | Permission::Send | Permission::Outcome | Permission::Operate
                 )
             }
-            Verb::Deploy => !matches!(need, Permission::Status | Permission::Admin),
+            Verb::Erase => need == Permission::Erase,
+            Verb::Deploy => !matches!(
+                need,
+                Permission::Status | Permission::Erase | Permission::Admin
+            ),
         }
     }
 }
@@ -258,6 +268,22 @@ mod tests {
             "shop",
             Some("Mail")
         ));
+    }
+
+    #[test]
+    fn only_erase_and_admin_allow_an_erasure() {
+        let erases = |grant| allows(grant, Permission::Erase, "shop", Some("Order"));
+        assert!(
+            ["erase shop/Order", "erase shop", "admin"]
+                .into_iter()
+                .all(erases)
+        );
+        assert!(
+            !["erase shop/Stock", "operate shop", "deploy shop"]
+                .into_iter()
+                .any(erases)
+        );
+        assert!(!allows("erase shop", Permission::Read, "shop", None));
     }
 
     #[test]

@@ -1,5 +1,8 @@
 //! Erases an instance: first in its own shard, then its dead letters in every shard.
 
+mod copies;
+mod list;
+
 use std::collections::BTreeSet;
 
 use api::Erasure;
@@ -12,6 +15,7 @@ use vm::Semantics;
 use super::Administration;
 use crate::gateway::queries::DeadLetters;
 use crate::gateway::{Consistency, GatewayError};
+pub(crate) use copies::Copies;
 
 /// The number of dead letters that one query reads.
 const LETTERS_PER_PAGE: usize = 256;
@@ -41,17 +45,7 @@ impl Administration {
         let letters =
             try_join_all(shards.map(|shard| self.erase_in(shard, from(EraseStep::DeadLetters(0)))))
                 .await?;
-        let mut total = Erasure {
-            instance: target.to_string(),
-            ..Erasure::default()
-        };
-        for part in own.iter().chain(letters.iter().flatten()) {
-            total.found |= part.found;
-            total.killed |= part.killed;
-            total.steps += part.steps;
-            total.outputs += part.outputs;
-            total.dead_letters += part.dead_letters;
-        }
+        let total = total(target, own.iter().chain(letters.iter().flatten()));
         if total.found || total.dead_letters > 0 {
             Ok(total)
         } else {
@@ -154,4 +148,19 @@ impl Administration {
             }
         }
     }
+}
+
+fn total<'a>(target: &Address, parts: impl IntoIterator<Item = &'a Erased>) -> Erasure {
+    let mut total = Erasure {
+        instance: target.to_string(),
+        ..Erasure::default()
+    };
+    for part in parts {
+        total.found |= part.found;
+        total.killed |= part.killed;
+        total.steps += part.steps;
+        total.outputs += part.outputs;
+        total.dead_letters += part.dead_letters;
+    }
+    total
 }

@@ -3,7 +3,7 @@
 mod backup;
 mod clocks;
 mod dead_letters;
-mod erasure;
+pub(crate) mod erasure;
 mod isolation;
 mod members;
 mod own_member;

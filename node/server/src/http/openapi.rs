@@ -99,6 +99,7 @@ fn requirement(need: Permission) -> &'static str {
         Permission::Outcome => "Requires the `read` or `send` permission.",
         Permission::Serve => "Requires the `serve` permission.",
         Permission::Operate => "Requires the `operate` permission.",
+        Permission::Erase => "Requires the `erase` permission.",
         Permission::Deploy => "Requires the `deploy` permission.",
         Permission::Admin => "Requires the `admin` permission.",
     }

@@ -124,8 +124,8 @@ fn instance_routes() -> Vec<Route> {
                 [idempotent];
             post "/unblock" Operate => instances::unblock,
                 unblockInstance "Ends the deadlock that an instance is part of or waits for." [body::<api::UnblockRequest>];
-            post "/workers/{name}/instances/{key}/erase" Admin => instances::erasure::erase,
-                eraseInstance "Permanently removes an instance with its history, output, replies and dead letters.";
+            post "/workers/{name}/instances/{key}/erase" Erase => instances::erasure::erase,
+                eraseInstance "Permanently removes an instance with its history, output, replies and dead letters, and lists its children and recipients.";
             post "/workers/{name}/instances/{key}/calls/{call}/retry" Operate => calls::retry,
                 retryCall "Retries an open service call now, with the same idempotency key." [traced];
             post "/workers/{name}/instances/{key}/calls/{call}/answer" Operate => calls::answer,
@@ -339,9 +339,11 @@ fn administration_routes() -> Vec<Route> {
             post "/v1/cluster/confirm-clocks" Admin => cluster::confirm_clocks,
                 confirmClocks "Makes the cluster follow a jump of its nodes' clocks.";
             post "/v1/cluster/compaction" Admin => cluster::compaction::start,
-                startCompaction "Starts to remove deleted data from the state files of all nodes.";
+                startCompaction "Starts to remove deleted data from the state and log files of all nodes.";
             get "/v1/cluster/compaction" Admin => cluster::compaction::status,
                 getCompaction "Returns the progress and the result of the last compaction on each node.";
+            get "/v1/cluster/erasures" Admin => instances::erasure::list,
+                listErasures "Returns the erasures of all namespaces, which a restore can repeat.";
             get "/v1/cluster/time-zones" Status => cluster::time_zones::show,
                 getTimeZones "Returns the version of the time zone rules.";
             post "/v1/cluster/time-zones" Admin => cluster::time_zones::load,

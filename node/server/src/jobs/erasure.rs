@@ -47,6 +47,9 @@ impl Jobs {
             let is_eraser = eraser.is_some_and(|it| it.definition.id == job.definition.id);
             found |= self.erase_from(job, instances, is_eraser).await?;
         }
+        if self.gateway.supports(Semantics::erases_everywhere) {
+            self.propose(SystemCommand::MarkErasure).await?;
+        }
         Ok(found)
     }
 

@@ -1,4 +1,4 @@
-//! `troupe cluster compact`: removes deleted data from the state files of all nodes, and waits for that.
+//! `troupe cluster compact`: removes deleted data from the state and log files of all nodes, and waits for that.
 
 use std::time::Duration;
 

@@ -5,6 +5,7 @@ mod compact;
 mod confirm_clocks;
 pub(super) mod doctor;
 mod drain;
+mod erasures;
 mod names;
 pub(super) mod node;
 mod pause;
@@ -26,6 +27,7 @@ pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Status { client } => status::run(client),
         ClusterCommand::Compact { client } => compact::run(client),
+        ClusterCommand::Erasures { client } => erasures::run(client),
         ClusterCommand::TimeZones { load, client } => time_zones::run(load.as_deref(), client),
         ClusterCommand::ConfirmClocks { yes, client } => confirm_clocks::run(*yes, client),
         ClusterCommand::Requests(arguments) => pause::requests(arguments),

@@ -7,8 +7,19 @@ use crate::client::{Client, instance_path};
 use crate::output;
 
 pub(in crate::commands) fn run(arguments: &EraseArguments) -> anyhow::Result<()> {
-    let EraseArguments { target, force } = arguments;
-    let path = format!("{}/erase?force={force}", instance_path(&target.instance));
+    let target = &arguments.target;
+    let route = instance_path(&target.instance);
+    let mut path = format!("{route}/erase?force={}", arguments.force);
+    // A node of an earlier release rejects these parameters, so they are sent only if they are set.
+    for (parameter, is_set) in [
+        ("&copies=true", arguments.copies),
+        ("&history_only=true", arguments.history_only),
+        ("&dry_run=true", arguments.dry_run),
+    ] {
+        if is_set {
+            path.push_str(parameter);
+        }
+    }
     let erased = Client::for_migration(&target.client).post(&path, &(), None);
     let erased: Erasure = erased.map_err(|mut error| {
         if let Some(problem) = error
@@ -25,18 +36,60 @@ pub(in crate::commands) fn run(arguments: &EraseArguments) -> anyhow::Result<()>
     if target.client.output == Output::Json {
         return output::json(&erased);
     }
+    output::line(&summary(arguments, &erased));
+    print_copies(arguments, &erased);
+    Ok(())
+}
+
+fn summary(arguments: &EraseArguments, erased: &Erasure) -> String {
     let count = |number: u64, noun| output::count(number as usize, noun);
-    output::line(&format!(
-        "{} {}: {}, {}, {}",
+    let (instance, steps) = (&erased.instance, count(erased.steps, "history step"));
+    if arguments.dry_run {
+        return format!("nothing of {instance} was erased");
+    }
+    if arguments.history_only {
+        return format!("erased the history of {instance}: {steps}");
+    }
+    format!(
+        "{} {instance}: {steps}, {}, {}",
         if erased.killed {
             "killed and erased"
         } else {
             "erased"
         },
-        erased.instance,
-        count(erased.steps, "history step"),
         count(erased.outputs, "output value"),
         count(erased.dead_letters, "dead letter"),
-    ));
-    Ok(())
+    )
+}
+
+fn print_copies(arguments: &EraseArguments, erased: &Erasure) {
+    let (children, recipients) = if arguments.dry_run {
+        ("its children:", "its recipients:")
+    } else if arguments.copies {
+        (
+            "erased its children:",
+            "erased the history of its recipients, whose state may still have its data:",
+        )
+    } else {
+        (
+            "its children remain; erase each with `troupe erase`:",
+            "its recipients have its messages; erase them with `troupe erase --history-only`:",
+        )
+    };
+    for (heading, instances) in [
+        (children, &erased.children),
+        (recipients, &erased.recipients),
+    ] {
+        if !instances.is_empty() {
+            output::line(heading);
+        }
+        for instance in instances {
+            output::line(&format!("  {instance}"));
+        }
+    }
+    if erased.partial {
+        output::line(
+            "it may have further children and recipients, which its remaining history does not name or you may not see",
+        );
+    }
 }

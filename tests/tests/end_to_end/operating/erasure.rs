@@ -4,6 +4,8 @@ use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 use tests::wait::{TIMEOUT, until};
 
+use super::storage::contains;
+
 const SCRIPT: &str = "
 export const Person = act((self, { outbox }) => withState(() => null, last => whileLoop(() => waitFor(m => true, m => sequence([
   modifyState(last, computeState([m], m => () => m.throws ? m.not.there : m)),
@@ -89,4 +91,126 @@ fn an_erased_instance_is_in_no_report_of_a_job() {
     let file = cluster.nodes[0].data().with_extension("backup");
     run(&["backup", "--to", file.to_str().unwrap()]).expect_code(0);
     assert!(!String::from_utf8_lossy(&std::fs::read(file).unwrap()).contains("confidential"));
+}
+
+const CLINIC: &str = "
+import { actor, emit, instanceKey, queryOf, reactive, remote, spawn, workflow } from 'troupe';
+export const Calendar = actor(class {
+  reasons = new Map();
+  book(patient, reason) { this.reasons.set(patient, { reason }); }
+  forget(patient) { this.reasons.delete(patient); }
+  count() { return this.reasons.size; }
+});
+export const Letter = workflow(async text => `Dear ${text}`);
+export const Patient = actor(class {
+  reason = '';
+  get diagnosis() { return this.reason; }
+  async visit(reason) {
+    this.reason = reason;
+    emit(reason);
+    await remote(Calendar, 'north').book(instanceKey(), reason);
+    return await spawn(Letter, reason);
+  }
+});
+export const Chart = reactive((get, id) => `chart: ${get(queryOf(Patient, id, 'diagnosis'))}`);
+";
+
+/// No compression shortens a text without repetitions.
+const ERASED: &str = "Qz7Wx4Ek9Rm2Ty6U";
+const KEPT: &str = "Ja8Sd3Fg5Hb1Kc0L";
+
+/// Lets two patients visit, and removes one of them from the calendar's state.
+fn open_clinic(cluster: &Cluster) {
+    cluster.deploy(&[("clinic.js", CLINIC)]);
+    let http = cluster.nodes[0].http();
+    let call = |instance: &str, method: &str, argument: &str| {
+        let path = format!("/v1/workers/{instance}/messages?wait=reply");
+        let message = json!({ "type": method, "args": [argument] });
+        http.post(&path, &message).expect(200);
+    };
+    call("Patient/instances/ann", "visit", ERASED);
+    call("Patient/instances/bob", "visit", KEPT);
+    call("Calendar/instances/north", "forget", "ann");
+    until("the chart", TIMEOUT, || {
+        let chart = http.get("/v1/reactive/Chart?args=%5B%22ann%22%5D&wait=10000");
+        chart.text.contains(ERASED).then_some(())
+    });
+}
+
+#[test]
+fn erased_data_leaves_every_file_by_itself_also_on_an_absent_node() {
+    let mut cluster = Cluster::start(3, &Options::with_groups(2));
+    open_clinic(&cluster);
+    cluster.await_equal_replicas(TIMEOUT);
+    // This flushes its state files too.
+    cluster.nodes[2].stop();
+    assert!(contains(&cluster.nodes[2].data(), ERASED));
+    let url = cluster.nodes[0].url();
+    let erase = |more: &[&str]| troupe(&[&["erase", "Patient/ann", "--url", &url], more].concat());
+    erase(&["--dry-run"])
+        .expect_code(0)
+        .prints(&["Letter/", "Calendar/north"]);
+    erase(&["--copies"]).expect_code(1).reports(&["E-running"]);
+    erase(&["--copies", "--force"])
+        .expect_code(0)
+        .prints(&["killed and erased Patient/ann", "erased its children"]);
+    cluster.nodes[2].restart();
+    for node in &cluster.nodes {
+        until("the wipe", 4 * TIMEOUT, || {
+            node.output()
+                .contains("erased data was wiped")
+                .then_some(())
+        });
+    }
+    for node in &cluster.nodes {
+        until("the files to be clean", 4 * TIMEOUT, || {
+            (!contains(&node.data(), ERASED)).then_some(())
+        });
+    }
+    cluster.await_equal_replicas(TIMEOUT);
+    let file = cluster.nodes[0].data().with_extension("backup");
+    troupe(&["backup", "--to", file.to_str().unwrap(), "--url", &url]).expect_code(0);
+    let backup = String::from_utf8_lossy(&std::fs::read(file).unwrap()).into_owned();
+    assert!(backup.contains(KEPT) && !backup.contains(ERASED));
+    troupe(&["call", "Calendar/north", "count", "--url", &url])
+        .expect_code(0)
+        .prints(&["1"]);
+}
+
+#[test]
+fn a_restore_repeats_only_the_erasures_after_its_backup() {
+    let mut cluster = Cluster::single(&Options::default());
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    let [old, new, list, unlisted] = ["old.backup", "new.backup", "list.json", "data"].map(path);
+    let url = cluster.nodes[0].url();
+    let run = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat());
+    cluster.deploy(&[("clinic.js", CLINIC)]);
+    // The patient who has this key in the backup is a later one.
+    run(&["erase", "Patient/bob"]).expect_code(1);
+    open_clinic(&cluster);
+    run(&["backup", "--to", &old]).expect_code(0);
+    run(&["erase", "Patient/ann", "--copies", "--force"]).expect_code(0);
+    let exported = run(&["cluster", "erasures"]).expect_code(0);
+    assert!(!exported.stdout.contains("ann"));
+    std::fs::write(&list, &exported.stdout).unwrap();
+    troupe(&["restore", &old, "--data", &unlisted])
+        .expect_code(0)
+        .prints(&["no list of erasures"]);
+
+    let node = &mut cluster.nodes[0];
+    node.kill();
+    node.lose_data();
+    let data = node.data().display().to_string();
+    troupe(&["restore", &old, "--data", &data, "--erasures", &list])
+        .expect_code(0)
+        .prints(&["repeated 3 erasures"]);
+    node.restart();
+    let url = node.url();
+    let run = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat());
+    run(&["get", "Patient/ann"]).expect_code(1);
+    run(&["get", "Patient/bob"]).expect_code(0).prints(&[KEPT]);
+    assert_eq!(run(&["cluster", "erasures"]).json(), exported.json());
+    run(&["backup", "--to", &new]).expect_code(0);
+    assert!(!String::from_utf8_lossy(&std::fs::read(new).unwrap()).contains(ERASED));
 }

@@ -35,12 +35,11 @@ fn text(node: &Node, key: u64) -> Value {
     node.http().get(&path).expect(200).body["state"][0]["text"].take()
 }
 
-fn contains(directory: &Path, text: &[u8]) -> bool {
-    let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    entries.any(|entry| match std::fs::read(entry.path()) {
-        Ok(bytes) => bytes.windows(text.len()).any(|part| part == text),
-        Err(_) => contains(&entry.path(), text),
-    })
+/// Returns whether any file below a directory has the text. An unoptimized search would take seconds for each log segment.
+pub(super) fn contains(directory: &Path, text: &str) -> bool {
+    let mut grep = std::process::Command::new("grep");
+    grep.env("LC_ALL", "C").args(["-rqsaF", text]);
+    grep.arg(directory).status().unwrap().success()
 }
 
 #[test]
@@ -60,9 +59,7 @@ fn a_compaction_removes_erased_data_from_every_node() {
         troupe(&["cluster", "compact", "--url", &url])
             .expect_code(0)
             .prints(&["BEFORE", "complete"]);
-        let found = |node: &Node| {
-            markers.map(|marker| contains(&node.data().join("state/keyspaces"), marker.as_bytes()))
-        };
+        let found = |node: &Node| markers.map(|marker| contains(&node.data(), marker));
         Vec::from_iter(cluster.nodes.iter().map(found))
     };
     assert_eq!(compact(), [[true, true]; 3]);
@@ -75,7 +72,7 @@ fn a_compaction_removes_erased_data_from_every_node() {
 
     cluster.grow(1);
     troupe(&["cluster", "drain", "node-3", "--url", &url]).expect_code(0);
-    let copied = |marker: &str| contains(&cluster.nodes[3].data(), marker.as_bytes());
+    let copied = |marker: &str| contains(&cluster.nodes[3].data(), marker);
     assert_eq!(markers.map(copied), [false, true]);
 }
 

@@ -236,3 +236,27 @@ fn read_until(stream: &mut TcpStream, wanted: &str) {
         text.push_str(&String::from_utf8_lossy(&buffer[..length]));
     }
 }
+
+#[test]
+fn an_erasure_needs_the_permission_for_each_worker() {
+    let (cluster, directory, admin) = start_secured();
+    open_bank(&Client(&cluster, admin));
+    let client = |name: &str, may: &[&str]| {
+        let client = Client(&cluster, token(directory.path(), name, may));
+        client.await_status("/v1/whoami", 200);
+        client
+    };
+    let erase = |client: &Client<'_>, query: &str| {
+        let path = format!("/v1/workers/Payment/instances/1/erase?force=true{query}");
+        client.post(&path, &Value::Null)
+    };
+    erase(&client("deployer", &["deploy default"]), "").expect(403);
+    let clerk = client("clerk", &["erase default/Payment"]);
+    erase(&clerk, "&copies=true").expect(403);
+    let hidden = erase(&clerk, "&dry_run=true").expect(200);
+    assert!(hidden.body["partial"] == true && !hidden.text.contains("Account"));
+    let officer = client("officer", &["erase default"]);
+    let listed = erase(&officer, "&dry_run=true").expect(200);
+    assert_eq!(listed.body["recipients"], json!(["Account/public"]));
+    assert_eq!(erase(&clerk, "").expect(200).body["killed"], true);
+}

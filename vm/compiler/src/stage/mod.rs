@@ -536,14 +536,20 @@ fn define<'p>(
     options.key = spec
         .key
         .and_then(|key| functions.get(key.0 as usize).cloned());
-    Ok(WorkerDefinition {
+    let mut worker = WorkerDefinition {
         name: spec.name,
         options,
         exported: spec.exported,
         span: spec.span,
         code,
         layout: vm::commands::code::Layout::default(),
-    })
+    };
+    let is_actor = worker.class().is_some() && worker.options.daemon;
+    if is_actor && worker.options.retention_ms.is_some() {
+        let operands = &mut worker.code.operands;
+        operands.push(vm::commands::rules::expiring_history());
+    }
+    Ok(worker)
 }
 
 fn lowering_diagnostic<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnostic {

@@ -1,6 +1,7 @@
 //! Tests of the time-based lifecycle of instances: schedules, idle timeouts and retention.
 
 mod deletion;
+mod erasure;
 mod idle;
 mod missed;
 mod new_keys;

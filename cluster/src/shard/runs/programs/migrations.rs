@@ -427,6 +427,7 @@ impl Workers {
         self.routing.records.export_spans(record, moved.spans);
         *instance.run = Some(moved.run);
         self.start_idle_timer(&mut instance, &facts.unwrap_or_default());
+        self.set_history_timer(&instance.record, &facts.unwrap_or_default());
         let mut done = self.perform(&mut instance, &trigger, moved.effects, FactLog::default())?;
         let outcome = TurnOutcome::Waiting;
         self.routing.records.note_turn(

@@ -20,7 +20,9 @@ impl Programs {
             Parcel::Kill(kill) => &mut kill.target,
             Parcel::Cancel(cancel) => &mut cancel.kill.target,
             // Their names come from a program's definitions or from the runtime.
-            Parcel::Spawn(_) | Parcel::Call(_) | Parcel::Permit(_) => return false,
+            Parcel::Spawn(_) | Parcel::Call(_) | Parcel::Permit(_) | Parcel::Erasure(_) => {
+                return false;
+            }
         };
         let Some(stored) = self.changes.aliases.resolve(target) else {
             return false;

@@ -28,6 +28,7 @@ macro_rules! query {
 
 pub(crate) mod callers;
 mod details;
+mod erasures;
 pub(crate) mod expression;
 mod flow;
 mod isolation;
@@ -69,6 +70,7 @@ use migration_check::MigrationTarget;
 pub use details::{
     Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, Resumable, SendTimes,
 };
+pub use erasures::{Contacts, Erasures};
 pub use flow::{CountWaits, Missed, Suspects, WaitsFor};
 pub use migration_check::CheckMigration;
 pub use programs::{

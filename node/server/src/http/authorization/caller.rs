@@ -109,6 +109,10 @@ impl Caller {
         self.may(Permission::Read, owner)
     }
 
+    pub(in crate::http) fn may_erase(&self, owner: &Address) -> bool {
+        self.may(Permission::Erase, owner)
+    }
+
     /// Checks that the client may see outcomes of messages to `receiver`, and records `receiver` for later rechecks.
     ///
     /// # Errors
@@ -122,12 +126,16 @@ impl Caller {
         self.require(Permission::Send, "\"send\"", receiver)
     }
 
-    /// Checks that the client may administer a namespace, for a request whose body asks for more than its route does.
-    pub(in crate::http) fn require_admin(&self, namespace: &Namespace) -> Result<(), Box<Problem>> {
+    /// Checks that the client may erase the instances of a worker, or of all workers.
+    pub(in crate::http) fn require_erase(
+        &self,
+        namespace: &Namespace,
+        name: Option<&str>,
+    ) -> Result<(), Box<Problem>> {
         self.require_permission(&AccessRequest {
-            need: Permission::Admin,
+            need: Permission::Erase,
             namespace: namespace.as_str(),
-            name: None,
+            name,
         })
     }
 

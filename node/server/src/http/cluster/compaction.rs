@@ -1,4 +1,4 @@
-//! `/v1/cluster/compaction`: removes deleted data from the state files of all nodes.
+//! `/v1/cluster/compaction`: removes deleted data from the state and log files of all nodes.
 
 use api::{CompactionView, NodeCompaction};
 use axum::Json;

@@ -84,7 +84,7 @@ pub(in crate::http) async fn start_batch(
     let namespace = Namespace::new(path.namespace()).map_err(GatewayError::from)?;
     let start: StartBatch = body.json()?;
     if start.action == BatchAction::Erase
-        && let Err(problem) = caller.require_admin(&namespace)
+        && let Err(problem) = caller.require_erase(&namespace, None)
     {
         return Err(problems::response(&problem).into());
     }

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
+use api::ErasureList;
 use cluster_raft::backup::{Restored, format};
 use indicatif::HumanBytes;
 use serde::Serialize;
@@ -24,6 +25,8 @@ struct RestoreSummary {
     cluster_id: String,
     data: String,
     paused: bool,
+    /// The number of repeated erasures; `None` without a list.
+    erasures: Option<usize>,
     from: BackupSummary,
 }
 
@@ -50,6 +53,11 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
     if !arguments.check {
         restore::check_empty(&arguments.data)?;
     }
+    let erasures = arguments
+        .erasures
+        .as_deref()
+        .map(read_erasures)
+        .transpose()?;
     let files = (arguments.identity.as_deref(), arguments.base.as_deref());
     // A pipe can be read only once. The restore verifies it too, but leaves an unfinished directory if it is damaged.
     if arguments.check || source.can_reopen() {
@@ -57,6 +65,17 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
         let summary = format::Reader::new(from)?.finish(|_| {})?;
         if arguments.check {
             return BackupSummary::of(source.name(), base, &summary).show(arguments.output);
+        }
+        if let Some(list) = erasures
+            .as_ref()
+            .filter(|list| list.cluster != summary.head.name)
+        {
+            bail!(
+                "the list of erasures is from the cluster `{}`, but the backup is from `{}`; if a restore has \
+                 renamed the cluster, change `cluster` in the list",
+                list.cluster,
+                summary.head.name
+            );
         }
         let shards = summary.head.shard_count;
         if let Some(groups) = arguments.groups.filter(|groups| *groups > shards) {
@@ -67,9 +86,12 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
     let restored = runtime.block_on(restore::restore(
         from,
         &arguments.data,
-        arguments.cluster.clone(),
-        arguments.groups,
-        arguments.paused,
+        restore::RestoreOptions {
+            cluster: arguments.cluster.clone(),
+            groups: arguments.groups,
+            is_paused: arguments.paused,
+            erasures: erasures.map(|list| list.erasures).unwrap_or_default(),
+        },
         |_| {},
     ))?;
     print_restored(
@@ -77,6 +99,13 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
         &restored,
         BackupSummary::of(source.name(), base, &restored.from),
     )
+}
+
+fn read_erasures(path: &Path) -> anyhow::Result<ErasureList> {
+    let shown = path.display();
+    let bytes = std::fs::read(path).with_context(|| format!("cannot read `{shown}`"))?;
+    serde_json::from_slice(&bytes)
+        .with_context(|| format!("`{shown}` is not the output of `troupe cluster erasures`"))
 }
 
 async fn list(bucket: &Bucket, how: Output) -> anyhow::Result<()> {
@@ -129,12 +158,14 @@ fn print_restored(
     from: BackupSummary,
 ) -> anyhow::Result<()> {
     let data = arguments.data.display().to_string();
+    let erasures = arguments.erasures.is_some().then_some(restored.erasures);
     if arguments.output == Output::Json {
         return output::json(&RestoreSummary {
             cluster: restored.name.clone(),
             cluster_id: restored.cluster.to_string(),
             data,
             paused: restored.is_paused,
+            erasures,
             from,
         });
     }
@@ -148,6 +179,10 @@ fn print_restored(
         quoted_data = output::shell_word(&data)
     ));
     output::line("also pass its usual settings, such as --bus and --secrets");
+    output::line(&match erasures {
+        Some(count) => format!("repeated {} from after the backup", output::count(count, "erasure")),
+        None => "no list of erasures was given (--erasures), so instances that were erased after the backup exist again".to_owned(),
+    });
     if restored.is_paused {
         output::line(
             "it starts paused: review its requests with `troupe cluster requests`, then run `troupe cluster resume`",

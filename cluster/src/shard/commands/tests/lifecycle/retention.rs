@@ -28,7 +28,7 @@ fn bench(version: u32) -> Bench {
 }
 
 /// Returns the first key byte, which identifies the kind of record, of each record that contains `text`.
-fn found(bench: &Bench, text: &str) -> String {
+pub(super) fn found(bench: &Bench, text: &str) -> String {
     let all = bench.shard.store().scan(&[1], None, 100_000).unwrap();
     let has = |bytes: &[u8]| {
         bytes
@@ -114,7 +114,7 @@ fn the_value_of_a_failure_is_stored_from_version_4_on() {
     }
 }
 
-fn erase_step(bench: &mut Bench, target: &str, force: bool, step: EraseStep) -> Outcome {
+pub(super) fn erase_step(bench: &mut Bench, target: &str, force: bool, step: EraseStep) -> Outcome {
     let (target, stamp) = (address(target), bench.gateway().stamp);
     bench.one(Command::Erase(Erase {
         target,
@@ -125,7 +125,7 @@ fn erase_step(bench: &mut Bench, target: &str, force: bool, step: EraseStep) -> 
 }
 
 /// Erases an instance, reopening the shard after each command. Returns the commands' steps.
-fn erase(bench: &mut Bench, target: &str) -> Vec<EraseStep> {
+pub(super) fn erase(bench: &mut Bench, target: &str) -> Vec<EraseStep> {
     let mut steps = Vec::new();
     for first in [EraseStep::Find, EraseStep::DeadLetters(0)] {
         let mut next = Some(first);
