@@ -105,6 +105,18 @@ def test_a_delayed_message_is_delivered_unless_it_is_cancelled(env, client):
     assert (soon.reply(), soon.cancel()) == (1, False)
 
 
+def test_erase_removes_a_running_instance_only_by_force(client):
+    account = client.actor("Account", unique())
+    account.remote.deposit(5)
+    with pytest.raises(troupe.TroupeError) as caught:
+        account.erase()
+    assert caught.value.code == "E-running"
+    assert account.erase(history_only=True)["steps"] > 0
+    assert account.remote.deposit(1) == 6
+    assert account.erase(force=True)["killed"]
+    assert account.remote.deposit(1) == 1
+
+
 def test_a_start_delivers_its_message_to_a_new_or_running_run(client):
     account, deposit = client.worker("Account", unique()), {"type": "deposit", "args": [5]}
     first, second = (account.start(message=deposit, deliver=True) for _ in range(2))

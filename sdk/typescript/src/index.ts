@@ -11,7 +11,7 @@ export type { ReadOptions, WriteOptions } from "./client/transport.js";
 export type { UserGrant, UserToken, UserTokenOptions } from "./client/user-token.js";
 export type { LiveValue, Watch } from "./client/watch.js";
 export type {
-  CallOptions, Decision, InstanceDetails, Receipt, SendOptions, StartOptions, WorkerHandle,
+  CallOptions, Decision, EraseOptions, Erasure, InstanceDetails, Receipt, SendOptions, StartOptions, WorkerHandle,
 } from "./client/worker.js";
 export type { ConnectOptions } from "./cluster.js";
 export {

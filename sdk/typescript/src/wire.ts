@@ -30,6 +30,17 @@ export interface Wire {
     service: string;
     status: string;
   };
+  Erasure: {
+    children?: string[];
+    dead_letters: number;
+    found: boolean;
+    instance: string;
+    killed: boolean;
+    outputs: number;
+    partial?: boolean;
+    recipients?: string[];
+    steps: number;
+  };
   ErrorView: {
     code: string;
     message: string;

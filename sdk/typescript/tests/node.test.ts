@@ -42,6 +42,15 @@ test("an order runs from start to result, and a repeated start attaches", async 
   await assert.rejects(next.result(), { name: "WorkerFailed", outcome: "killed" });
 });
 
+test("erase removes a running instance only by force", async () => {
+  const order = troupe.worker("Order", "erased");
+  await order.start({ cents: 6 });
+  await assert.rejects(order.erase(), { name: "TroupeError", code: "E-running" });
+  assert.equal((await order.erase({ force: true, dryRun: true })).killed, false);
+  assert.equal((await order.erase({ force: true, copies: true })).killed, true);
+  await assert.rejects(order.erase(), { name: "TroupeError", code: "E-unknown-instance" });
+});
+
 test("an actor has handlers, queries and idempotency keys", async () => {
   const counter = troupe.worker("Counter", 1);
   const once = counter.with({ idempotencyKey: "add-5" });

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { startTroupe } from "../dist/testing/index.js";
 
 const USED = [
-  "Accepted", "InstancePage", "InstanceView", "LiveValueView", "MessageView", "OutboxMessage", "Problem",
+  "Accepted", "Erasure", "InstancePage", "InstanceView", "LiveValueView", "MessageView", "OutboxMessage", "Problem",
   "QueryResultView", "RunResult", "UserTokenView",
 ];
 

@@ -12,7 +12,7 @@ from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
 from troupe._listing import Filter
-from troupe._operations import Address, Decision, Delivery, Operations
+from troupe._operations import Address, Decision, Delivery, EraseOptions, Operations
 from troupe._stubs import H, Handlers, Stub
 from troupe._transport import AsyncTransport
 from troupe._user_tokens import UserGrant, UserLimits, UserToken, encode_request
@@ -260,6 +260,10 @@ class AsyncWorker:
         """Ends the current run without any cleanup."""
         return await self._run(self._operations.end(self._address, False, idempotency_key, timeout))
 
+    async def erase(self, *, timeout: float | None = None, **options: Unpack[EraseOptions]) -> wire.Erasure:
+        """Permanently removes the instance and its data."""
+        return await self._run(self._operations.erase(self._address, options, timeout))
+
 
 class AsyncInstance:
     """What the handles of workflows and actors have in common."""
@@ -313,6 +317,10 @@ class AsyncInstance:
     async def kill(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
         """Ends the run without any cleanup."""
         return await self._worker.kill(idempotency_key=idempotency_key, timeout=timeout)
+
+    async def erase(self, *, timeout: float | None = None, **options: Unpack[EraseOptions]) -> wire.Erasure:
+        """Permanently removes the instance and its data."""
+        return await self._worker.erase(timeout=timeout, **options)
 
 
 class AsyncActor(AsyncInstance):

@@ -12,7 +12,7 @@ from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
 from troupe._listing import Filter
-from troupe._operations import Address, Decision, Delivery, Operations
+from troupe._operations import Address, Decision, Delivery, EraseOptions, Operations
 from troupe._stubs import H, Handlers, Stub
 from troupe._transport import Transport
 from troupe._user_tokens import UserGrant, UserLimits, UserToken, encode_request
@@ -258,6 +258,10 @@ class Worker:
         """Ends the current run without any cleanup."""
         return self._run(self._operations.end(self._address, False, idempotency_key, timeout))
 
+    def erase(self, *, timeout: float | None = None, **options: Unpack[EraseOptions]) -> wire.Erasure:
+        """Permanently removes the instance and its data."""
+        return self._run(self._operations.erase(self._address, options, timeout))
+
 
 class Instance:
     """What the handles of workflows and actors have in common."""
@@ -311,6 +315,10 @@ class Instance:
     def kill(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
         """Ends the run without any cleanup."""
         return self._worker.kill(idempotency_key=idempotency_key, timeout=timeout)
+
+    def erase(self, *, timeout: float | None = None, **options: Unpack[EraseOptions]) -> wire.Erasure:
+        """Permanently removes the instance and its data."""
+        return self._worker.erase(timeout=timeout, **options)
 
 
 class Actor(Instance):

@@ -46,6 +46,19 @@ class Decision(TypedDict, total=False):
     """It was not performed, and counts as refused for this reason."""
 
 
+class EraseOptions(TypedDict, total=False):
+    """What an erasure removes."""
+
+    force: bool
+    """Kills the instance if it is running, instead of failing with `E-running`."""
+    copies: bool
+    """Also erases its descendants, and the history of the instances that they have called, sent to or answered."""
+    history_only: bool
+    """Erases only the history, and keeps the instance with its state."""
+    dry_run: bool
+    """Only lists the children and recipients."""
+
+
 @dataclass(frozen=True)
 class Address:
     """A worker, an instance or a run."""
@@ -289,6 +302,13 @@ class Operations:
 
     def end(self, to: Address, undo: bool, key: str | None, timeout: float | None) -> Operation[wire.Accepted]:
         return self._fetch(_write("DELETE", to.instance_path(), {"undo": "true" if undo else None}, None, key), timeout)
+
+    def erase(self, to: Address, options: EraseOptions, timeout: float | None) -> Operation[wire.Erasure]:
+        # The node refuses a misspelt option.
+        query = {name: "true" for name, is_set in options.items() if is_set}
+        # A repeated request could erase a later instance.
+        request = Request("POST", f"{to.instance_path()}/erase", query, requires="instance", once=True)
+        return self._fetch(request, timeout)
 
     def settle(self, address: str, verb: str, value: object, timeout: float | None) -> Operation[None]:
         service, slash, request_id = address.partition("/")

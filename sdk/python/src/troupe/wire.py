@@ -129,3 +129,17 @@ class InstanceView(InstanceSummary):
     waits_until_ms: NotRequired[int | None]
     waits_for: NotRequired[list[str]]
     calls: NotRequired[list[CallView]]
+
+
+class Erasure(TypedDict):
+    """The amounts of data that an erasure removed, and the instances that have copies."""
+
+    instance: str
+    found: bool
+    killed: bool
+    steps: int
+    outputs: int
+    dead_letters: int
+    children: NotRequired[list[str]]
+    recipients: NotRequired[list[str]]
+    partial: NotRequired[bool]

@@ -6,7 +6,8 @@ import { Run } from "./run.js";
 import type { ReadOptions, Transport, WriteOptions } from "./transport.js";
 import type { Watch } from "./watch.js";
 import {
-  WorkerHandle, type CallOptions, type Decision, type HandlerCalls, type InstanceDetails, type RunOf, type StartArguments,
+  WorkerHandle, type CallOptions, type Decision, type EraseOptions, type Erasure, type HandlerCalls,
+  type InstanceDetails, type RunOf, type StartArguments,
 } from "./worker.js";
 
 /** What the handles of workflows and actors have in common. `Unstarted` is the type of values before the start. */
@@ -82,6 +83,11 @@ export class InstanceHandle<Types extends WorkerTypes = WorkerTypes, Unstarted =
   /** Ends the run without any cleanup. */
   kill(options: WriteOptions = {}): Promise<void> {
     return this.#worker.kill(options);
+  }
+
+  /** Permanently removes the instance and its data. */
+  erase(options: EraseOptions = {}): Promise<Erasure> {
+    return this.#worker.erase(options);
   }
 }
 

@@ -39,6 +39,17 @@ export interface SendOptions extends CallOptions {
   wait?: "commit" | "turn" | undefined;
 }
 
+export interface EraseOptions extends ReadOptions {
+  /** Kills the instance if it is running, instead of failing with `E-running`. */
+  force?: boolean | undefined;
+  /** Also erases its descendants, and the history of the instances that they have called, sent to or answered. */
+  copies?: boolean | undefined;
+  /** Erases only the history, and keeps the instance with its state. */
+  historyOnly?: boolean | undefined;
+  /** Only lists the children and recipients. */
+  dryRun?: boolean | undefined;
+}
+
 /** What became of the request that has suspended a run. */
 export type Decision =
   /** It was not performed, so send it again. */
@@ -49,6 +60,7 @@ export type Decision =
   | { fail: string; resend?: never; answer?: never };
 
 export type Receipt = Wire["Accepted"];
+export type Erasure = Wire["Erasure"];
 export type InstanceDetails = Wire["InstanceView"];
 export type RunOf<Types extends WorkerTypes> = Run<Sent<Types["result"]>, Sent<Types["output"]>>;
 
@@ -209,6 +221,15 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   /** Ends the run without any cleanup. */
   async kill(options: WriteOptions = {}): Promise<void> {
     await this.#stop(this.#instanceRoute("kill"), undefined, options);
+  }
+
+  /** Permanently removes the instance and its data. It is never repeated, because that could erase a later one. */
+  async erase(options: EraseOptions = {}): Promise<Erasure> {
+    const route = `${this.#instanceRoute("erase")}/erase`;
+    const { force, copies, historyOnly, dryRun } = options;
+    const query = { force, copies, history_only: historyOnly, dry_run: dryRun };
+    const { signal } = this.#undelayed("erase", options);
+    return (await this.#transport.json<Erasure>({ method: "POST", route, query, signal, once: true })).body;
   }
 
   get #address(): string {
