@@ -188,7 +188,7 @@ test("erases an instance once it has ended and its name is typed", async ({
   await signIn(await cluster.createToken(`deploy ${shop.namespace}`));
   await openMenu("Order/2");
   await expect(erase).toBeDisabled();
-  await expect(erase).toContainText("Requires the permission admin");
+  await expect(erase).toContainText(`Requires the permission erase ${shop.namespace}/Order`);
 
   await signIn(cluster.token("admin"));
   await openMenu("Order/2");

@@ -3,7 +3,7 @@ import { createContext, use, useMemo } from "react";
 import { currentNamespace } from "../lib/paths";
 import type { Schemas } from "./client";
 
-export type Permission = "read" | "send" | "operate" | "deploy" | "status" | "admin";
+export type Permission = "read" | "send" | "operate" | "erase" | "deploy" | "status" | "admin";
 
 export interface Permissions {
   identity: Schemas["IdentityView"];
@@ -23,6 +23,7 @@ const COVERS: Record<string, Permission[] | undefined> = {
   read: ["read"],
   send: ["send"],
   operate: ["read", "send", "operate"],
+  erase: ["erase"],
   deploy: ["read", "send", "operate", "deploy"],
 };
 

@@ -59,7 +59,8 @@ export function useErasure(instance: Instance, disabledReason: string | false): 
   return {
     label: "Erase",
     icon: Eraser,
-    permission: "admin",
+    permission: "erase",
+    worker: name,
     command,
     onAction: () => action.mutateAsync(),
     danger: true,

@@ -47,7 +47,7 @@ export function BulkActions({ selected, filter, candidates, disabledReason }: Bu
           label: `${ACTIONS[action].label}…`,
           icon: ACTIONS[action].icon,
           danger: ACTIONS[action].danger,
-          permission: action === "erase" ? "admin" : "operate",
+          permission: action === "erase" ? "erase" : "operate",
           disabledReason: reason ?? (action === "resume" && notResumable),
           onAction: () => start.mutateAsync(action),
         }))}
