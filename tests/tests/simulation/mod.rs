@@ -199,7 +199,9 @@ fn seeds() {
 }
 
 /// The commands that only real nodes propose.
-const OF_NODES: [&str; 10] = [
+const OF_NODES: [&str; 12] = [
+    "OpenStream",
+    "StreamBatch",
     "Agreed",
     "Select",
     "Split",

@@ -94,5 +94,10 @@ predicates! {
         keeps_open_decisions,
         /// A schedule remembers the times that it has started, and catches up in order, but not across a lost state.
         remembers_scheduled_times,
+        /// An erasure is listed, reaches the reactive functions that have read the instance, and makes all nodes wipe
+        /// their files.
+        erases_everywhere,
+        /// The `retention` of an actor also limits its history while it lives.
+        expires_history,
     }
 }

@@ -115,6 +115,12 @@ impl WorkerDefinition {
         found.map(|(_, function)| function)
     }
 
+    /// Returns whether the option `retention` also limits the history of a living instance.
+    pub fn expires_history(&self) -> bool {
+        let is_actor = self.options.daemon && self.class().is_some();
+        self.layout.is_strict && is_actor && self.options.retention_ms.is_some()
+    }
+
     /// Iterates over the leading instructions that declare options, such as queries and `labels`.
     pub(super) fn declarations(&self) -> impl Iterator<Item = &Instruction> {
         let instructions = self.code.instructions.iter();

@@ -243,18 +243,23 @@ def _pruning() -> Iterator[None]:
 
 
 def _execute(database: Any, handle: Any, text: str) -> Any:
-    """Returns a cursor whose rows are tuples, whichever row factory the pool has. It may need to be awaited."""
+    """Returns a cursor, which may need to be awaited."""
+    return handle.execute(text if _is_pool(database) else importlib.import_module("sqlalchemy").text(text))
+
+
+def _fetch_tuple(database: Any, cursor: Any) -> Any:
     if _is_pool(database):
-        return handle.cursor(row_factory=lambda _: tuple).execute(text)
-    return handle.execute(importlib.import_module("sqlalchemy").text(text))
+        # The pool may have another row factory.
+        cursor.row_factory = lambda _: tuple
+    return cursor.fetchone()
 
 
 def _first_row(database: Any, handle: Any, text: str) -> Any:
-    return _execute(database, handle, text).fetchone()
+    return _fetch_tuple(database, _execute(database, handle, text))
 
 
 async def _first_row_async(database: Any, handle: Any, text: str) -> Any:
-    row = (await _execute(database, handle, text)).fetchone()
+    row = _fetch_tuple(database, await _execute(database, handle, text))
     return await row if inspect.isawaitable(row) else row
 
 
@@ -398,7 +403,8 @@ def _borrowed(connection: Any) -> Iterator[Any]:
     They would otherwise commit on their own, or run in the transaction of the next borrower.
     """
     guarded: Any = object.__new__(_guarded_class(connection.__class__))
-    guarded.__dict__, guarded.is_borrowed = vars(connection), True
+    object.__setattr__(guarded, "__dict__", vars(connection))
+    guarded.is_borrowed = True
     restore = _suspend_prepared_statements(connection)
     try:
         yield guarded
