@@ -143,7 +143,7 @@ pub struct CallRecordPage {
     /// Whether calls may be missing, because the run is long or its history was pruned.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,
-    /// Whether a restart runs the code of these calls again. It does not for a class or a daemon's command tree.
+    /// Whether a restart runs the code of these calls again. It does not for an actor or a daemon's command tree.
     pub repeats_on_restart: bool,
 }
 

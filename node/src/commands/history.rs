@@ -47,20 +47,22 @@ pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
         return output::json(&all);
     }
     let mut names = BTreeMap::new();
-    let rows = all.events.iter().map(|event| {
+    let rows = all.events.iter().flat_map(|event| {
         let message = event
             .message
             .as_ref()
             .map(ToString::to_string)
             .unwrap_or_default();
-        vec![
+        let step = vec![
             event.step.to_string(),
             timestamps::iso(event.at_ms),
             event.input.clone(),
             event.from.clone().unwrap_or_default(),
             event.outcome.clone(),
-            cell(&message, &lines(event, &mut names)),
-        ]
+            output::shortened(&message, 60),
+        ];
+        let notes = note_rows(&lines(event, &mut names), step.len());
+        std::iter::once(step).chain(notes)
     });
     output::table(
         &["step", "time", "input", "from", "outcome", "message"],
@@ -98,10 +100,9 @@ fn lines(event: &HistoryEvent, names: &mut BTreeMap<String, String>) -> Vec<Stri
     lines
 }
 
-/// Formats a message, followed by the step's console output and errors.
-fn cell(message: &str, notes: &[String]) -> String {
+/// Gives each line of a step's console output and errors a row, in the last of `columns`.
+fn note_rows(notes: &[String], columns: usize) -> Vec<Vec<String>> {
     let lines = notes.iter().flat_map(|note| note.lines());
-    let notes = lines.map(|line| format!("\n| {line}"));
-    let first = output::shortened(message, 60);
-    std::iter::once(first).chain(notes).collect()
+    let row = |line| [vec![String::new(); columns - 1], vec![format!("| {line}")]].concat();
+    lines.map(row).collect()
 }

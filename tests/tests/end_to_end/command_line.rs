@@ -113,7 +113,7 @@ fn runs_are_started_sent_to_and_killed() {
     );
 
     shell
-        .run(&["kill", "Counter/apples"])
+        .run(&["kill", "Counter/apples", "--yes"])
         .expect_code(0)
         .prints(&["message "]);
     let list = shell

@@ -63,7 +63,7 @@ impl Inspection {
             calls: calls.records,
             is_partial: !calls.is_complete,
             repeats_on_restart: program.worker(&view.worker).is_some_and(|worker| {
-                worker.class().is_none() && (worker.is_async() || !worker.options.daemon)
+                !worker.options.daemon || (worker.is_async() && worker.class().is_none())
             }),
         })
     }

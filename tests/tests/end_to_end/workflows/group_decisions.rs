@@ -84,7 +84,7 @@ fn a_decision_reaches_only_the_previewed_suspensions() {
     for words in [
         "kill Payout/killed",
         "resume Payout/moved --answer 2",
-        "restart Payout/restarted",
+        "restart Payout/restarted --yes",
     ] {
         shop.troupe(words);
     }

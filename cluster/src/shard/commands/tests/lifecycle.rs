@@ -205,7 +205,7 @@ fn missed_times_are_skipped_or_caught_up() {
     for (missed, expected) in [(Missed::Skip, 0), (Missed::One, 1), (Missed::All, 250)] {
         let mut bench = Bench::empty();
         bench.deploy(&hourly(missed));
-        bench.advance(250 * HOUR_MS + HOUR_MS / 2);
+        bench.advance(250 * HOUR_MS + HOUR_MS / 4);
         bench.advance(0);
         // The runs never end, so each missed time waits for ten seconds.
         (0..250).for_each(|_| bench.advance(10_000));
