@@ -215,7 +215,7 @@ impl Variables {
             (!names.is_empty()).then(|| format!("{label}: {}", names.join(", ")))
         });
         let warnings = decisions.iter().filter_map(|(name, decision)| match (*decision, &self.values[name]) {
-            (Kind::ReadableSecret, value) if server::readable_secrets::has_visible_password(value) => Some(format!(
+            (Kind::ReadableSecret, value) if server::known_secrets::has_visible_password(value) => Some(format!(
                 "warning: the password in {name} is short or an ordinary word, so it is hidden only within the whole value"
             )),
             (Kind::Secret, value) if value.is_empty() => Some(format!("warning: the secret {name} is empty, so its uses fail")),

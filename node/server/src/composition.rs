@@ -131,7 +131,7 @@ impl Node {
         Ok(Node {
             tasks: [
                 bus_gateway,
-                crate::readable_secrets::follow(groups.system()),
+                crate::known_secrets::follow(groups.system()),
                 serve_subscriptions(&gateway, &egress, statuses),
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),

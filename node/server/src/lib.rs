@@ -23,7 +23,7 @@ pub mod object_storage;
 pub mod outgoing;
 mod program_cache;
 pub mod proxy;
-pub mod readable_secrets;
+pub mod known_secrets;
 mod redaction;
 pub mod restore;
 pub mod schedules;

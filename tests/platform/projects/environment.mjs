@@ -44,7 +44,14 @@ export const environment = {
   "a key in the source": {
     files: reading(`["sk-${"a1".repeat(12)}", "sk-short"]`),
     command: "check",
-    diagnostics: [/\[W0034\].*API key/],
+    fails: true,
+    diagnostics: [/error\[W0034\].*API key/],
+  },
+  "a key in a header": {
+    files: reading(`({ authorization: \`Bearer sk-${"a1".repeat(12)}\` })`),
+    command: "check",
+    fails: true,
+    diagnostics: [/error\[W0034\].*API key/],
   },
   "a secret is compared": {
     files: { ...declaring(SECRET), ...reading("Math.random().toString() === process.env.TOKEN") },

@@ -27,6 +27,7 @@ mod tests;
 mod trees;
 pub mod typescript;
 mod variables;
+mod vendor_keys;
 
 /// The contents of `troupe.d.ts`: TypeScript declarations for the script API.
 pub const TYPES: &str = include_str!("../types/troupe.d.ts");
@@ -45,3 +46,4 @@ pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};
 pub use stored::explicit_keys;
 pub use variables::manifest_of;
+pub use vendor_keys::has_private_key;

@@ -89,6 +89,7 @@ impl Access {
             refused_tokens: refusals::RefusalLog::default(),
             in_flight: InFlight::default(),
         });
+        access.hide_secrets();
         drop(tokio::spawn(watch_file(Arc::downgrade(&access), text)));
         Ok(access)
     }
@@ -189,6 +190,14 @@ impl Access {
             .filter(|text| !text.is_empty())
     }
 
+    fn hide_secrets(&self) {
+        let rules = self.rules();
+        let names = rules.policies().flat_map(|policy| policy.secrets.keys());
+        for value in names.filter_map(|name| self.secret(name)) {
+            crate::known_secrets::hide_private(&value);
+        }
+    }
+
     /// Returns the keys of user tokens.
     pub(crate) fn user_token_keys(&self) -> Result<user_tokens::Keys, String> {
         let text = self.secret(user_tokens::KEY_FILE);
@@ -227,5 +236,7 @@ async fn watch_file(access: Weak<Access>, text: String) {
             access.replace(&text);
             known = text;
         }
+        // The file of a secret can change without its rule.
+        access.hide_secrets();
     }
 }

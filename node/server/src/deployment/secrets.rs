@@ -37,14 +37,15 @@ impl Deployment {
             detail: format!("cannot generate a salt: {error}"),
             unknown: false,
         })?;
-        crate::readable_secrets::hide(&readable);
+        crate::known_secrets::hide(&readable);
         self.record_and_apply(SystemCommand::RecordSecrets(Secrets { salt, readable }))
             .await?;
         Ok(self.salt())
     }
 }
 
-/// Returns the values of the readable secrets, and whether there are others. Fails if a required value is missing.
+/// Returns the values of the readable secrets, and whether there are others. Fails if a required value is missing,
+/// or if a plain variable holds a key.
 fn survey(scripts: &Scripts) -> Result<(Vec<String>, bool), GatewayError> {
     let given = &scripts.files.variables;
     // The compiler reports an invalid manifest.
@@ -66,7 +67,7 @@ fn survey(scripts: &Scripts) -> Result<(Vec<String>, bool), GatewayError> {
             )));
         };
         if *kind == Required::ReadableSecret && !readable.contains(value) {
-            if value.len() > READABLE_BYTES_MAX || crate::readable_secrets::parts(value).is_empty()
+            if value.len() > READABLE_BYTES_MAX || crate::known_secrets::parts(value).is_empty()
             {
                 return Err(GatewayError::BadRequest(format!(
                     "the readable secret `{name}` cannot be hidden; it must have 8 bytes to 16 KiB, and not be a number or \
@@ -76,12 +77,14 @@ fn survey(scripts: &Scripts) -> Result<(Vec<String>, bool), GatewayError> {
             readable.push(value.clone());
         }
     }
-    let mut values = projects
-        .iter()
-        .flat_map(|it| it.variables.values())
-        .chain(given.values());
-    Ok((
-        readable,
-        values.any(|value| vm::placeholder::find(value).is_some()),
-    ))
+    let variables = || projects.iter().flat_map(|it| &it.variables).chain(given);
+    let is_exposed = |value: &String| compiler::has_private_key(value) && !readable.contains(value);
+    if let Some((name, _)) = variables().find(|(_, value)| is_exposed(value)) {
+        return Err(GatewayError::BadRequest(format!(
+            "the variable `{name}` looks like an API key, which every reader of the program and every backup would \
+             get; declare it in {MANIFEST} as `{{ \"secret\": NAME }}`"
+        )));
+    }
+    let has_placeholders = variables().any(|(_, value)| vm::placeholder::find(value).is_some());
+    Ok((readable, has_placeholders))
 }

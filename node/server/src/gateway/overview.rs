@@ -255,7 +255,7 @@ fn problem_view(
         worker: key.worker.name().to_owned(),
         status: key.kind.as_str().to_owned(),
         code: key.code,
-        message: crate::readable_secrets::redact_summary(&latest.message),
+        message: crate::known_secrets::redact_summary(&latest.message),
         file,
         line,
         instances,

@@ -1,4 +1,4 @@
-//! Removes readable secrets from every response except backups.
+//! Removes known secrets from every response except backups.
 
 use axum::body::Body;
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
@@ -21,12 +21,12 @@ pub(super) async fn hide(mut response: Response) -> Response {
     // A stream can outlast a deploy that adds the first secret.
     let is_stream =
         kind.is_some_and(|kind| kind.contains("event-stream") || kind.contains("ndjson"));
-    if !is_stream && crate::readable_secrets::redactor().is_none() {
+    if !is_stream && crate::known_secrets::redactor().is_none() {
         return response;
     }
     response.headers_mut().remove(CONTENT_LENGTH);
     // Each part of these bodies is a whole document or event.
-    let redact = |part| match crate::readable_secrets::redactor() {
+    let redact = |part| match crate::known_secrets::redactor() {
         Some(redactor) => redactor.bytes(part),
         None => part,
     };

@@ -532,7 +532,7 @@ async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, Ga
         }
         // A recording is meant for a repository, and an encoded program cannot be redacted.
         let has_secret =
-            |source: &vm::Source| crate::readable_secrets::redact(&source.text) != source.text;
+            |source: &vm::Source| crate::known_secrets::redact(&source.text) != source.text;
         if gathered
             .programs
             .values()

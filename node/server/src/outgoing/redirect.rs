@@ -93,7 +93,7 @@ impl Hop {
                 };
                 is_allowed
                     && !value.is_sensitive()
-                    && crate::readable_secrets::redact(&text) == text
+                    && crate::known_secrets::redact(&text) == text
             });
         }
         Ok(self)

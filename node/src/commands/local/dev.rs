@@ -277,7 +277,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
         }
         Err(GatewayError::Script(diagnostics)) => {
             for diagnostic in diagnostics {
-                eprintln!("{}\n", server::readable_secrets::redact(&diagnostic));
+                eprintln!("{}\n", server::known_secrets::redact(&diagnostic));
             }
             output::line("not deployed; any previous version keeps running");
         }

@@ -13,7 +13,7 @@ use cluster_raft::state_machine::events::ShardEvent;
 use server::gateway::queries::History;
 use server::gateway::{Consistency, Gateway};
 use server::http::views;
-use server::readable_secrets::redact;
+use server::known_secrets::redact;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;

@@ -127,6 +127,45 @@ fn a_worker_signs_and_verifies_with_a_secret_that_only_the_node_has() {
 }
 
 #[test]
+fn a_known_key_is_neither_shown_nor_deployed() {
+    const DOOR: &str = r#"import { actor, matchesSecret } from "troupe";
+        export const Door = actor(class { open(token) { return matchesSecret(process.env.BANK, token); } });"#;
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, token) = start_with_secret(directory.path(), "secrets = { bank = {} }");
+    let ignored = std::fs::read_to_string(directory.path().join(".gitignore"));
+    assert_eq!(ignored.unwrap(), "*\n");
+    let node = cluster.any().http();
+    let bearer = format!("Bearer {}", token.trim());
+    let headers = [("Authorization", bearer.as_str())];
+    let deploy = |bank| {
+        let manifest = json!({ "variables": { "BANK": bank } }).to_string();
+        let files = json!({
+            "files": [{ "name": "door.js", "source": DOOR }],
+            "modules": [{ "name": "troupe.project.json", "source": manifest }],
+        });
+        node.post_with("/v1/programs", &headers, &files.to_string())
+    };
+    let refused = deploy(json!(SECRET)).expect(400).body.to_string();
+    assert!(refused.contains("`BANK` looks like an API key"), "{refused}");
+    deploy(json!({ "secret": "bank" })).expect(200);
+
+    let token_file = directory.path().join("admin.token");
+    std::fs::write(&token_file, &token).unwrap();
+    let troupe = |arguments: &[&str]| {
+        let mut command = std::process::Command::new(troupe_binary());
+        command.env("TROUPE_URL", cluster.any().url());
+        command.env("TROUPE_TOKEN_FILE", &token_file);
+        run(command.current_dir(directory.path()).args(arguments))
+    };
+    let opened = troupe(&["call", "Door/1", "open", SECRET]).expect_code(0);
+    assert_eq!(opened.json(), true);
+    let history = troupe(&["history", "Door/1", "-o", "json"]).json().to_string();
+    assert!(history.contains("[secret]") && !history.contains(SECRET), "{history}");
+    let recording = troupe(&["record", "Door/1", "--to", "open"]);
+    recording.expect_code(1).reports(&["a recording would reveal"]);
+}
+
+#[test]
 fn a_secret_appears_in_no_state_log_or_backup() {
     check_secret_is_not_stored(PAY);
 }

@@ -3,34 +3,21 @@
 use oxc_ast::AstKind;
 use oxc_ast::ast::{BinaryOperator, Expression, StaticMemberExpression};
 use oxc_semantic::{NodeId, Semantic};
-use oxc_span::GetSpan;
+use oxc_span::{GetSpan, Span};
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
 use super::linker::Linker;
+use crate::vendor_keys::has_key;
 
-/// The prefixes that vendors give their live keys, so that scanners can find them.
-const KEY_PREFIXES: [&str; 9] = [
-    "sk-",
-    "sk_live_",
-    "rk_live_",
-    "ghp_",
-    "github_pat_",
-    "xoxb-",
-    "xoxp-",
-    "AKIA",
-    "AIza",
-];
-const KEY_BYTES_MIN: usize = 20;
 /// The number of reports per file, so that other errors still fit within their limit.
 const REPORTS_MAX: usize = 20;
 
 pub(super) fn check(semantic: &Semantic<'_>, linker: &mut Linker) {
     let reports = semantic.nodes().iter().filter_map(|node| match node.kind() {
-        AstKind::StringLiteral(text) if looks_like_key(&text.value) => {
-            let message = "this string looks like an API key, which every reader of the program and every backup would get";
-            let lint = Diagnostic::lint(codes::KEY_IN_SOURCE, text.span.into(), message);
-            Some(lint.with_hint("read it from `process.env`, and declare that variable as a secret"))
+        AstKind::StringLiteral(text) if has_key(&text.value) => Some(key_in_source(text.span)),
+        AstKind::TemplateLiteral(text) if text.quasis.iter().any(|it| has_key(&it.value.raw)) => {
+            Some(key_in_source(text.span))
         }
         AstKind::StaticMemberExpression(read) if is_environment(&read.object, semantic) => {
             let name = read.property.name.as_str();
@@ -43,12 +30,11 @@ pub(super) fn check(semantic: &Semantic<'_>, linker: &mut Linker) {
     reports.into_iter().for_each(|report| linker.report(report));
 }
 
-fn looks_like_key(text: &str) -> bool {
-    let is_token = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-    text.len() >= KEY_BYTES_MIN
-        && KEY_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
-        && text.bytes().all(is_token)
-        && text.bytes().any(|byte| byte.is_ascii_digit())
+fn key_in_source(span: Span) -> Diagnostic {
+    let message =
+        "this string looks like an API key, which every reader of the program and every backup would get";
+    Diagnostic::lint(codes::KEY_IN_SOURCE, span.into(), message)
+        .with_hint("read it from `process.env`, and declare that variable as a secret")
 }
 
 pub(super) fn is_environment(expression: &Expression<'_>, semantic: &Semantic<'_>) -> bool {

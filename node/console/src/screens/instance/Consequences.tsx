@@ -15,7 +15,7 @@ export type Ending = "restart" | "cancel" | "kill";
 const EFFECTS: Record<Ending, string> = {
   restart: "Starts a new run at the top of the deployed script, with the input, state and mailbox of this run.",
   cancel: "Undoes the completed steps of the run's open sagas, and then ends the run.",
-  kill: "Ends the run immediately. It runs no undos and no cleanup.",
+  kill: "Ends the run immediately. It runs no undos and no cleanup, and an actor loses its fields and schedules.",
 };
 
 function Part({ title, note, items }: { title: string; note?: string; items: ReactNode[] }): ReactNode {

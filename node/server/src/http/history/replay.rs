@@ -185,9 +185,9 @@ async fn recorded(
     let may_read = |owner: &Address| caller.may_read(owner);
     let recording = context.inspection()?.recording(options, &may_read).await?;
     let text = sandbox::recording::write(&recording);
-    if crate::readable_secrets::redact(&text) != text {
+    if crate::known_secrets::redact(&text) != text {
         return Err(GatewayError::BadRequest(
-            "these runs have a readable secret in a state, a request or a result, which a recording would reveal; to \
+            "these runs have a secret in a message, a state, a request or a result, which a recording would reveal; to \
              check new code against them, use `troupe replay --with` or `troupe deploy --dry-run`"
                 .to_owned(),
         ));

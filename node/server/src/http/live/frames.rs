@@ -52,7 +52,7 @@ pub(super) fn encode(frame: &NodeFrame<'_>) -> String {
     if text.contains(placeholder::MARKER) {
         text = placeholder::hidden(&text);
     }
-    match crate::readable_secrets::redactor() {
+    match crate::known_secrets::redactor() {
         Some(redactor) => String::from_utf8_lossy(&redactor.bytes(Bytes::from(text))).into_owned(),
         None => text,
     }

@@ -28,7 +28,7 @@ const LEVELS_MAX: usize = 5;
 
 /// Replaces what looks like a credential with `REDACTED`, as OpenTelemetry's conventions do.
 pub(super) fn redact(text: &str) -> Cow<'_, str> {
-    match crate::readable_secrets::redact(text) {
+    match crate::known_secrets::redact(text) {
         Cow::Borrowed(text) => redact_by_form(text),
         Cow::Owned(text) => redact_by_form(&text).into_owned().into(),
     }

@@ -3,6 +3,7 @@
 mod file;
 mod nats;
 
+use std::fs::File;
 use std::io::Write;
 use std::path::Path;
 
@@ -29,6 +30,7 @@ pub(in crate::commands) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
                 "`{}` already exists; add a client to it with `troupe secrets token`",
                 path.display()
             );
+            keep_out_of_git(directory)?;
             add_nodes(directory)?;
             add_token(directory, admin, &["admin".to_owned()])
         }
@@ -59,6 +61,16 @@ pub(in crate::commands) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
             Ok(())
         }
     }
+}
+
+/// Makes Git ignore the directory. If it already has files, which may be a project's, only the new key is ignored.
+fn keep_out_of_git(directory: &Path) -> anyhow::Result<()> {
+    let is_empty = directory.read_dir()?.next().is_none();
+    let rule = if is_empty { "*\n".to_owned() } else { format!("\n/{BUS_KEY}\n") };
+    let path = directory.join(".gitignore");
+    let file = File::options().append(true).create(true).open(&path);
+    file.and_then(|mut file| file.write_all(rule.as_bytes()))
+        .with_context(|| format!("cannot write `{}`", path.display()))
 }
 
 /// Creates the bus key that all nodes share.

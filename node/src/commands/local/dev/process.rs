@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use server::readable_secrets::redact;
+use server::known_secrets::redact;
 
 use crate::output;
 

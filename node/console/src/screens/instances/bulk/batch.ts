@@ -26,7 +26,7 @@ export const EFFECTS: Record<BatchAction, string> = {
     "Each instance starts a new run at the top of the deployed script, with its state and mailbox. Open calls are abandoned, and undos do not run.",
   cancel:
     "Each run undoes the completed steps of its sagas and then ends. Messages in its mailbox become dead letters.",
-  kill: "Each run ends immediately. Open calls are abandoned and undos do not run, so side effects may need manual cleanup.",
+  kill: "Each run ends immediately. Open calls are abandoned and undos do not run, so side effects may need manual cleanup. An actor loses its fields and schedules.",
   erase:
     "Each instance that has ended is removed permanently, with its history, output, replies and dead letters. Running instances are not erased.",
 };

@@ -1,4 +1,4 @@
-//! Hides the values of readable secrets in everything that this process shows: responses, logs and traces.
+//! Hides the values of secrets in everything that this process shows: responses, logs and traces.
 //!
 //! The list belongs to the process, because its log does. It only grows.
 
@@ -38,6 +38,13 @@ pub(crate) fn hide(values: &[String]) {
                 redactor.add_with_start(&part);
             }
         }
+    }
+}
+
+/// Hides the value of a secret for which scripts have a placeholder. It can still reach them as a caller's token.
+pub(crate) fn hide_private(value: &str) {
+    if !is_ordinary_text(value) {
+        hide(&[value.to_owned()]);
     }
 }
 
