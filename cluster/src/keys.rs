@@ -22,7 +22,7 @@ use crate::record::{DisplayStatus, HistoryRecord, LAST_UNRECORDED_SEMANTICS, Ste
 use crate::store::VALUE_BYTES_MAX;
 
 pub use reading::QueryError;
-pub(crate) use reading::{decode, number_of, step};
+pub(crate) use reading::{corrupt, decode, number_of, step};
 
 /// The first byte of the raft adapter's own keys (applied id, membership), committed atomically with the state.
 pub const ADAPTER_PREFIX: u8 = 0;

@@ -353,13 +353,17 @@ impl Run for ScriptRun {
         spent: &mut u64,
     ) -> Option<LabelsRecord> {
         let exited = self.exited_state.take();
-        let (labels, error) =
+        let computed =
             (self.worker).labels(&self.program, exited.as_ref(), limits, semantics, spent)?;
-        let mut error = error.map(|error| error.to_string());
+        let mut error = computed.error.map(|error| error.to_string());
         if let Some(message) = &mut error {
             truncate_message(message);
         }
-        Some(LabelsRecord { labels, error })
+        Some(LabelsRecord {
+            labels: computed.labels,
+            error,
+            numeric_strings: computed.numeric_strings,
+        })
     }
 
     fn as_any(&self) -> &dyn std::any::Any {

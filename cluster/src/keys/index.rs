@@ -6,7 +6,7 @@
 use transport::{Address, Namespace};
 
 use super::{INDEX, INSTANCE, Key};
-use crate::record::{DisplayStatus, ProblemKey};
+use crate::record::{DisplayStatus, LabelsRecord, ProblemKey};
 
 /// The key of the progress of the initial build.
 pub(crate) const PROGRESS: [u8; 1] = [INDEX];
@@ -118,7 +118,7 @@ pub(crate) fn by_label(worker: &Address, label: &str) -> Vec<u8> {
 pub(crate) const NUMBER_VALUE: u8 = 1;
 pub(crate) const TEXT_VALUE: u8 = 2;
 
-/// Returns the number that a label's value stands for. Labels are stored as text, without their type.
+/// Returns the number that a label's value, which is stored as text, can stand for.
 pub(crate) fn label_number(value: &str) -> Option<f64> {
     let number = value.parse::<f64>().ok().filter(|it| it.is_finite())?;
     (vm::Data::Number(number).to_json() == value).then_some(number)
@@ -140,15 +140,16 @@ pub(crate) fn text_value(text: &str) -> Vec<u8> {
     Key::new(TEXT_VALUE).text(text).0
 }
 
-pub(crate) fn label_value(value: &str) -> Vec<u8> {
-    label_number(value).map_or_else(|| text_value(value), number_value)
-}
-
-/// Encodes the position of an instance in the order of a label that has this value.
-pub(crate) fn label_position(value: &str, address: &Address) -> Vec<u8> {
-    Key(label_value(value))
-        .text(address.key().unwrap_or_default())
-        .0
+/// Encodes the position of an instance in the order of a label, if it has that label.
+pub(crate) fn label_position(
+    record: &LabelsRecord,
+    name: &str,
+    address: &Address,
+) -> Option<Vec<u8>> {
+    let value = record.labels.get(name)?;
+    let number = label_number(value).filter(|_| !record.numeric_strings.contains(name));
+    let value = number.map_or_else(|| text_value(value), number_value);
+    Some(Key(value).text(address.key().unwrap_or_default()).0)
 }
 
 /// Returns the instance key in a [`label_position`].

@@ -15,7 +15,8 @@ pub(crate) fn step(
     super::decode_step(bytes).map_err(|error| corrupt(key, &error))
 }
 
-fn corrupt(key: &[u8], error: &DecodeError) -> QueryError {
+/// Names the record that could not be decoded.
+pub(crate) fn corrupt(key: &[u8], error: &DecodeError) -> QueryError {
     QueryError::Corrupt {
         key: key.to_vec(),
         reason: error.to_string(),

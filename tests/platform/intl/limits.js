@@ -40,6 +40,7 @@ export async function work(pause) {
     unknown: localeOf("zxx"),
     supported: Intl.NumberFormat.supportedLocalesOf([french, "de"]),
     calendar: codeOf(() => new Intl.DateTimeFormat("en-u-ca-hebrew")),
+    // troupe-ignore W0041: the error is the subject
     displayNames: codeOf(() => new Intl.DisplayNames("en", { type: "region" })),
     offset: [offset.resolvedOptions().timeZone, offset.format(0)],
     durations: [

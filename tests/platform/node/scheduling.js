@@ -15,6 +15,7 @@ async function timers() {
   clearImmediate(setImmediate(() => log.push("cleared")));
   await new Promise(resolve => {
     setImmediate(resolve);
+    // troupe-ignore W0041: the order is not compared
     process.nextTick((...args) => log.push(args), 1, 2);
   });
   await new Promise(resolve => {
@@ -32,6 +33,7 @@ function contexts(pause) {
     const bound = AsyncResource.bind(() => storage.getStore());
     await pause();
     const inTimer = await new Promise(resolve => setTimeout(() => resolve(storage.getStore()), 1));
+    // troupe-ignore W0041: the order is not compared
     const inTick = await new Promise(resolve => process.nextTick(() => resolve(storage.getStore())));
     return [storage.getStore(), inTimer, inTick, storage.run("inner", bound), storage.exit(() => storage.getStore())];
   })));

@@ -40,7 +40,12 @@ mod tests {
     #[test]
     fn a_key_is_found_within_a_header_or_a_query() {
         let key = format!("sk_live_{}", "a1".repeat(12));
-        for text in ["KEY", "Bearer KEY", "/v1?key=KEY&page=2", r#"{"key":"KEY"}"#] {
+        for text in [
+            "KEY",
+            "Bearer KEY",
+            "/v1?key=KEY&page=2",
+            r#"{"key":"KEY"}"#,
+        ] {
             assert!(has_private_key(&text.replace("KEY", &key)), "{text}");
         }
         let placeholder = vm::placeholder::new("stripe1", "sk_live_");

@@ -99,5 +99,7 @@ predicates! {
         erases_everywhere,
         /// The `retention` of an actor also limits its history while it lives.
         expires_history,
+        /// A label that is a string is sorted as text, even if it reads like a number.
+        keeps_label_types,
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! The host evaluates it after a turn, without time or randomness. An error in the function does not fail the turn.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::commands::instruction::Instruction;
 use crate::program::WorkerDefinition;
@@ -15,16 +15,36 @@ use js::stored::messages::revised;
 /// The labels of an instance, by name.
 pub type Labels = BTreeMap<String, String>;
 
+/// The outcome of a `labels` function.
+#[derive(Debug, Default)]
+pub struct ComputedLabels {
+    /// The valid labels.
+    pub labels: Labels,
+    /// The names of those that are strings, although they read like numbers.
+    pub numeric_strings: BTreeSet<String>,
+    /// The first error.
+    pub error: Option<ScriptError>,
+}
+
+impl From<ScriptError> for ComputedLabels {
+    fn from(error: ScriptError) -> ComputedLabels {
+        ComputedLabels {
+            error: Some(error),
+            ..ComputedLabels::default()
+        }
+    }
+}
+
 /// The maximum number of labels per instance.
 const LABELS_MAX: usize = 16;
 
 /// The maximum length of a label's name or value.
 const LABEL_BYTES_MAX: usize = 256;
 
-/// Returns the valid labels in the result of a `labels` function, and the first error.
-pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> (Labels, Option<ScriptError>) {
+/// Reads the result of a `labels` function.
+pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> ComputedLabels {
     let bad = |message: String| ScriptError::new(codes::BAD_LABELS, message);
-    let mut labels = Labels::new();
+    let (mut labels, mut numeric_strings) = (Labels::new(), BTreeSet::new());
     let Data::Object(object) = result else {
         let got = describe(result);
         let message = revised!(
@@ -32,11 +52,12 @@ pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> (Labels, Option<
             labels_type(got),
             "`labels` must return an object such as `{{ status: \"paid\" }}`, got {got}"
         );
-        return (labels, Some(bad(message)));
+        return bad(message).into();
     };
     let mut problem: Option<String> = None;
     let mut has_too_many = false;
     for (name, value) in object.properties().iter() {
+        let is_string = matches!(value, Data::Text(_));
         let value = match value {
             Data::Undefined | Data::Null => continue,
             Data::Text(text) => text.to_string(),
@@ -58,6 +79,9 @@ pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> (Labels, Option<
                 "invalid label `{name}`; its name must not be empty, and its name and value can each have at most {LABEL_BYTES_MAX} bytes"
             ));
         } else if labels.len() < LABELS_MAX || labels.contains_key(&name.to_string()) {
+            if is_string && semantics.keeps_label_types() && value.parse::<f64>().is_ok() {
+                numeric_strings.insert(name.to_string());
+            }
             labels.insert(name.to_string(), value);
         } else {
             has_too_many = true;
@@ -73,7 +97,11 @@ pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> (Labels, Option<
     if problem.is_some() && !semantics.keeps_valid_labels() {
         labels.clear();
     }
-    (labels, problem.map(bad))
+    ComputedLabels {
+        labels,
+        numeric_strings,
+        error: problem.map(bad),
+    }
 }
 
 impl WorkerDefinition {

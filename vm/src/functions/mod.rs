@@ -27,8 +27,8 @@ use js::semantics::Semantics;
 
 pub use host::RUN_STAGE_NAMES;
 pub(crate) use host::RunHost;
-pub use labels::Labels;
 pub(crate) use labels::labels_of;
+pub use labels::{ComputedLabels, Labels};
 pub(crate) use query_host::{QueryCode, QueryHost};
 pub use query_host::{QueryContext, QueryReader};
 pub(crate) use reading::Reading;

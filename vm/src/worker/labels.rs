@@ -1,10 +1,11 @@
 //! Computes the labels of a run, without changing it.
 
 use super::Worker;
-use crate::functions::{Labels, QueryCode, QueryContext, QueryHost, QueryReader, labels_of};
+use crate::functions::{
+    ComputedLabels, QueryCode, QueryContext, QueryHost, QueryReader, labels_of,
+};
 use crate::program::Program;
 use js::data::Data;
-use js::error::ScriptError;
 use js::limits::Limits;
 use js::semantics::Semantics;
 
@@ -18,11 +19,11 @@ impl Worker {
         limits: &Limits,
         semantics: Semantics,
         instructions: &mut u64,
-    ) -> Option<(Labels, Option<ScriptError>)> {
+    ) -> Option<ComputedLabels> {
         let worker = program.definition(self.core.definition)?;
         let function = worker.labels()?;
         if self.is_deleted() {
-            return Some((Labels::new(), None));
+            return Some(ComputedLabels::default());
         }
         let context = QueryContext {
             reader: QueryReader::Index,
@@ -43,11 +44,11 @@ impl Worker {
             && let query = QueryCode::InPlace(&tasks.image, state, function, &[])
             && let Ok(result) = host.run(program, query, instructions)
         {
-            let (labels, error) = labels_of(&result, semantics);
-            if error.is_none() {
-                return Some((labels, None));
+            let computed = labels_of(&result, semantics);
+            if computed.error.is_none() {
+                return Some(computed);
             }
-            partial = semantics.keeps_valid_labels().then_some((labels, error));
+            partial = semantics.keeps_valid_labels().then_some(computed);
         }
         let state = self.open_states().into_iter().next();
         let state = state.or_else(|| left.cloned())?;
@@ -59,12 +60,9 @@ impl Worker {
             QueryCode::Function(function, &[state]),
             instructions,
         );
-        let (labels, error) = match result {
-            Ok(result) => labels_of(&result, semantics),
-            Err(error) => (Labels::new(), Some(error)),
-        };
+        let computed = result.map_or_else(ComputedLabels::from, |it| labels_of(&it, semantics));
         // The copy has no getters or methods, so it may yield fewer labels, and hide the invalid one.
-        let partial = partial.filter(|(valid, _)| valid.len() >= labels.len());
-        Some(partial.unwrap_or((labels, error)))
+        let partial = partial.filter(|valid| valid.labels.len() >= computed.labels.len());
+        Some(partial.unwrap_or(computed))
     }
 }

@@ -133,12 +133,14 @@ impl LabelSearch {
         let Some(record) = summary(reader, address)? else {
             return Ok(None);
         };
-        let labels = labels_of_slot(reader, record.slot)?.labels;
-        let matches = self.conditions.iter().all(|it| it.is_met_by(&labels))
+        let labels = labels_of_slot(reader, record.slot)?;
+        let matches = self
+            .conditions
+            .iter()
+            .all(|it| it.is_met_by(&labels.labels))
             && self.filter.matches(&view(record))
             && (self.wait_state.is_none() || waits::state(reader, address)? == self.wait_state);
-        let value = labels.get(&self.label).filter(|_| matches);
-        Ok(value.map(|value| label_position(value, address)))
+        Ok(label_position(&labels, &self.label, address).filter(|_| matches))
     }
 
     /// Returns the instances that the conditions on some other label select, if they are few enough to sort.

@@ -3,9 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::ranges::end_of;
-use crate::keys::index::{
-    NUMBER_VALUE, TEXT_VALUE, label_number, label_value, number_value, text_value,
-};
+use crate::keys::index::{NUMBER_VALUE, TEXT_VALUE, label_number, number_value, text_value};
 
 /// The encoded values `from ≤ value < until`.
 pub(super) type Interval = (Vec<u8>, Vec<u8>);
@@ -79,15 +77,22 @@ impl Condition {
     fn intervals(&self) -> Vec<Interval> {
         match &self.test {
             Test::AnyOf(values) => {
-                let mut values: Vec<Vec<u8>> = values.iter().map(|it| label_value(it)).collect();
+                let numbers = values
+                    .iter()
+                    .filter_map(|it| label_number(it))
+                    .map(number_value);
+                let texts = values.iter().map(|it| text_value(it));
+                let mut values: Vec<Vec<u8>> = numbers.chain(texts).collect();
                 values.sort();
                 values.dedup();
                 values.iter().map(|it| (it.clone(), end_of(it))).collect()
             }
-            Test::Number(comparison, bits) => {
-                vec![comparison.interval(NUMBER_VALUE, number_value(f64::from_bits(*bits)))]
-            }
-            // A string of digits, such as a postal code, is indexed among the numbers.
+            // A string that reads like a number is compared as one, and starts with a sign or a digit.
+            Test::Number(comparison, bits) => vec![
+                comparison.interval(NUMBER_VALUE, number_value(f64::from_bits(*bits))),
+                (vec![TEXT_VALUE, b'-'], vec![TEXT_VALUE, b'9' + 1]),
+            ],
+            // Before semantics version 8, a string of digits was indexed among the numbers.
             Test::Text(comparison, bound) => vec![
                 (vec![NUMBER_VALUE], vec![TEXT_VALUE]),
                 comparison.interval(TEXT_VALUE, text_value(bound)),

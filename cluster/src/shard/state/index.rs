@@ -16,8 +16,8 @@ use crate::keys::{self, decode};
 use crate::limits::PAGE_BYTES_MAX;
 use crate::message::ProgramId;
 use crate::record::{
-    CountProgress, DisplayStatus, Failure, InstanceRecord, InstanceStatus, ProblemKey, ProblemKind,
-    ProblemMember,
+    CountProgress, DisplayStatus, Failure, InstanceRecord, InstanceStatus, LabelsRecord,
+    ProblemKey, ProblemKind, ProblemMember,
 };
 use crate::shard::state::queue::Job;
 use crate::shard::{Records, ShardError, Workers};
@@ -277,14 +277,15 @@ impl Records {
     pub(in crate::shard) fn order_label(
         &mut self,
         address: &Address,
-        (name, value): (&String, &String),
+        (labels, name): (&LabelsRecord, &str),
         is_present: bool,
     ) {
-        if !self.semantics.has_live_values() {
+        let position = index_keys::label_position(labels, name, address);
+        let Some(position) = position.filter(|_| self.semantics.has_live_values()) else {
             return;
-        }
+        };
         let mut key = index_keys::by_label(address, name);
-        key.extend(index_keys::label_position(value, address));
+        key.extend(position);
         if is_present {
             self.store.put(&key, Bytes::new());
         } else {

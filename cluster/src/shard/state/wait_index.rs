@@ -73,8 +73,8 @@ impl Workers {
                 .saturating_mul(DELIVERIES_PER_INSTANCE);
             records.budget.spend(cost);
             let labels = query::labels_of_slot(&*records.store, record.slot)?;
-            for label in &labels.labels {
-                records.order_label(&record.address, label, true);
+            for name in labels.labels.keys() {
+                records.order_label(&record.address, (&labels, name), true);
             }
             if let Some(error) = labels.error {
                 records.set_label_error(&record, Some(&error))?;

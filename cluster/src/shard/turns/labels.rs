@@ -64,23 +64,27 @@ impl Records {
             self.set_label_error(instance, now.error.as_deref())?;
         }
         let address = &instance.address;
+        let has_changed = |name: &String| {
+            now.labels.get(name) != before.labels.get(name)
+                || now.numeric_strings.contains(name) != before.numeric_strings.contains(name)
+        };
         for label in &before.labels {
-            if now.labels.get(label.0) != Some(label.1) {
+            if has_changed(label.0) {
                 self.store.delete(&keys::labelled(label, address));
                 self.index_label(instance, label, false);
-                self.order_label(address, label, false);
+                self.order_label(address, (&before, label.0), false);
             }
         }
         for label in &now.labels {
-            if before.labels.get(label.0) != Some(label.1) {
+            if has_changed(label.0) {
                 let index_key = keys::labelled(label, address);
                 self.store.put(&index_key, keys::encode_record(address));
                 self.index_label(instance, label, true);
-                self.order_label(address, label, true);
+                self.order_label(address, (now, label.0), true);
             }
         }
         let key = keys::labels(instance.slot);
-        let bytes = keys::encode_record(now);
+        let bytes = now.encode();
         self.meta.link(keys::LABELS, &bytes);
         if now.is_empty() {
             self.store.delete(&key);

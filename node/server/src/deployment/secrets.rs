@@ -67,8 +67,7 @@ fn survey(scripts: &Scripts) -> Result<(Vec<String>, bool), GatewayError> {
             )));
         };
         if *kind == Required::ReadableSecret && !readable.contains(value) {
-            if value.len() > READABLE_BYTES_MAX || crate::known_secrets::parts(value).is_empty()
-            {
+            if value.len() > READABLE_BYTES_MAX || crate::known_secrets::parts(value).is_empty() {
                 return Err(GatewayError::BadRequest(format!(
                     "the readable secret `{name}` cannot be hidden; it must have 8 bytes to 16 KiB, and not be a number or \
                      a JSON document without a key"

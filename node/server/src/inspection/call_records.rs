@@ -284,9 +284,7 @@ pub(crate) fn request_view(step: &HistoryRecord, call: &CallRecord) -> CallReque
     CallRequestView {
         id: call.number.map(|number| id_in(step, number)),
         target: call.target.clone(),
-        method: method
-            .as_deref()
-            .map(crate::known_secrets::redact_summary),
+        method: method.as_deref().map(crate::known_secrets::redact_summary),
         arguments: arguments.map(|arguments| JsonText::of(arguments.to_json())),
         key: call.key.map(|key| transport::hex(&key.0)),
         key_origin: call.key.map(|_| call.key_origin().to_owned()),

@@ -91,9 +91,7 @@ impl Hop {
                 } else {
                     PUBLIC.contains(&name.as_str())
                 };
-                is_allowed
-                    && !value.is_sensitive()
-                    && crate::known_secrets::redact(&text) == text
+                is_allowed && !value.is_sensitive() && crate::known_secrets::redact(&text) == text
             });
         }
         Ok(self)

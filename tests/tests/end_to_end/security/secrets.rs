@@ -132,7 +132,7 @@ fn a_known_key_is_neither_shown_nor_deployed() {
         export const Door = actor(class { open(token) { return matchesSecret(process.env.BANK, token); } });"#;
     let directory = tempfile::tempdir().unwrap();
     let (cluster, token) = start_with_secret(directory.path(), "secrets = { bank = {} }");
-    let ignored = std::fs::read_to_string(directory.path().join(".gitignore"));
+    let ignored = std::fs::read_to_string(directory.path().join("secrets/.gitignore"));
     assert_eq!(ignored.unwrap(), "*\n");
     let node = cluster.any().http();
     let bearer = format!("Bearer {}", token.trim());
@@ -146,7 +146,10 @@ fn a_known_key_is_neither_shown_nor_deployed() {
         node.post_with("/v1/programs", &headers, &files.to_string())
     };
     let refused = deploy(json!(SECRET)).expect(400).body.to_string();
-    assert!(refused.contains("`BANK` looks like an API key"), "{refused}");
+    assert!(
+        refused.contains("`BANK` looks like an API key"),
+        "{refused}"
+    );
     deploy(json!({ "secret": "bank" })).expect(200);
 
     let token_file = directory.path().join("admin.token");
@@ -159,10 +162,17 @@ fn a_known_key_is_neither_shown_nor_deployed() {
     };
     let opened = troupe(&["call", "Door/1", "open", SECRET]).expect_code(0);
     assert_eq!(opened.json(), true);
-    let history = troupe(&["history", "Door/1", "-o", "json"]).json().to_string();
-    assert!(history.contains("[secret]") && !history.contains(SECRET), "{history}");
+    let history = troupe(&["history", "Door/1", "-o", "json"])
+        .json()
+        .to_string();
+    assert!(
+        history.contains("[secret]") && !history.contains(SECRET),
+        "{history}"
+    );
     let recording = troupe(&["record", "Door/1", "--to", "open"]);
-    recording.expect_code(1).reports(&["a recording would reveal"]);
+    recording
+        .expect_code(1)
+        .reports(&["a recording would reveal"]);
 }
 
 #[test]

@@ -58,3 +58,29 @@ fn a_line_feed_in_a_label_forges_no_row() {
     let listed = shop.troupe("list Note").expect_code(0).stdout;
     assert_eq!(listed.lines().count(), 2, "{listed}");
 }
+
+#[test]
+fn a_label_is_sorted_by_its_type_and_found_by_its_text() {
+    let shop = Shop::with(
+        "import { actor } from 'troupe';
+        export const Shop = actor(class { move(code) { this.code = code; } }, { labels: shop => ({ code: shop.code }) });",
+    );
+    let codes = ["01067", "10115", "9000"];
+    let listed = |options: &str| {
+        let page = shop.troupe(&format!("list Shop -o json {options}")).json();
+        let instances = page["instances"].as_array().unwrap().iter();
+        Vec::from_iter(instances.map(|it| it["key"].as_str().unwrap().to_owned()))
+    };
+    for code in codes {
+        shop.call(&format!("Shop/{code} move \"{code}\""));
+    }
+    assert_eq!(listed("--sort code"), codes);
+    assert_eq!(listed("--where code=9000 --sort code"), ["9000"]);
+    assert_eq!(listed(r#"--labels {"code":{"gte":10000}}"#), ["10115"]);
+    assert_eq!(listed(r#"--labels {"code":{"gte":"2"}}"#), ["9000"]);
+
+    for code in ["10115", "9000"] {
+        shop.call(&format!("Shop/{code} move {code}"));
+    }
+    assert_eq!(listed("--sort code"), ["9000", "10115", "01067"]);
+}

@@ -14,25 +14,31 @@ use crate::vendor_keys::has_key;
 const REPORTS_MAX: usize = 20;
 
 pub(super) fn check(semantic: &Semantic<'_>, linker: &mut Linker) {
-    let reports = semantic.nodes().iter().filter_map(|node| match node.kind() {
-        AstKind::StringLiteral(text) if has_key(&text.value) => Some(key_in_source(text.span)),
-        AstKind::TemplateLiteral(text) if text.quasis.iter().any(|it| has_key(&it.value.raw)) => {
-            Some(key_in_source(text.span))
-        }
-        AstKind::StaticMemberExpression(read) if is_environment(&read.object, semantic) => {
-            let name = read.property.name.as_str();
-            let is_defined = name == "NODE_ENV" || linker.linking.environment.contains(name);
-            (!is_defined).then(|| missing(read, node.id(), semantic))?.map(|report| report.with_hint(hint(name)))
-        }
-        _ => None,
-    });
+    let reports = semantic
+        .nodes()
+        .iter()
+        .filter_map(|node| match node.kind() {
+            AstKind::StringLiteral(text) if has_key(&text.value) => Some(key_in_source(text.span)),
+            AstKind::TemplateLiteral(text)
+                if text.quasis.iter().any(|it| has_key(&it.value.raw)) =>
+            {
+                Some(key_in_source(text.span))
+            }
+            AstKind::StaticMemberExpression(read) if is_environment(&read.object, semantic) => {
+                let name = read.property.name.as_str();
+                let is_defined = name == "NODE_ENV" || linker.linking.environment.contains(name);
+                (!is_defined)
+                    .then(|| missing(read, node.id(), semantic))?
+                    .map(|report| report.with_hint(hint(name)))
+            }
+            _ => None,
+        });
     let reports: Vec<Diagnostic> = reports.take(REPORTS_MAX).collect();
     reports.into_iter().for_each(|report| linker.report(report));
 }
 
 fn key_in_source(span: Span) -> Diagnostic {
-    let message =
-        "this string looks like an API key, which every reader of the program and every backup would get";
+    let message = "this string looks like an API key, which every reader of the program and every backup would get";
     Diagnostic::lint(codes::KEY_IN_SOURCE, span.into(), message)
         .with_hint("read it from `process.env`, and declare that variable as a secret")
 }

@@ -66,7 +66,11 @@ pub(in crate::commands) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
 /// Makes Git ignore the directory. If it already has files, which may be a project's, only the new key is ignored.
 fn keep_out_of_git(directory: &Path) -> anyhow::Result<()> {
     let is_empty = directory.read_dir()?.next().is_none();
-    let rule = if is_empty { "*\n".to_owned() } else { format!("\n/{BUS_KEY}\n") };
+    let rule = if is_empty {
+        "*\n".to_owned()
+    } else {
+        format!("\n/{BUS_KEY}\n")
+    };
     let path = directory.join(".gitignore");
     let file = File::options().append(true).create(true).open(&path);
     file.and_then(|mut file| file.write_all(rule.as_bytes()))
