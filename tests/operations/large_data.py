@@ -287,7 +287,8 @@ class Drill:
         for node in self.nodes:
             node.kill()
             shutil.rmtree(node.data)
-        self.command("restore", "--resumed", self.testbed.directory / "second.backup", "--data", self.disk / "restored/data")
+        backup = self.testbed.directory / "second.backup"
+        self.command("restore", "--resumed", backup, "--data", self.disk / "restored/data")
         self.nodes = [self.testbed.start_node(f"{self.disk.name}/restored", [self.troupe]).await_ready()]
         return "restored the incremental backup"
 

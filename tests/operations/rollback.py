@@ -150,7 +150,8 @@ def restore_held(cluster: Cluster, backup: Backup) -> None:
     """Checks that the new release does not end the hold by restoring a backup."""
     while cluster.nodes:
         cluster.nodes.pop().kill()
-    run(cluster.troupe, "restore", "--resumed", backup.path, "--data", cluster.testbed.directory / "held/data", "--groups", "1")
+    data = cluster.testbed.directory / "held/data"
+    run(cluster.troupe, "restore", "--resumed", backup.path, "--data", data, "--groups", "1")
     cluster.shared["expect"] = 1
     cluster.add("held")
     settle(cluster, 1)

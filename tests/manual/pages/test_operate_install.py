@@ -55,4 +55,5 @@ def kubernetes(page: Page) -> None:
     scheduled = render(backup)
     assert all(text in scheduled for text in ("s3://backups/shop", "age1example", "troupe-s3", "eu-west-1"))
     restoring = render(backup + page.take("restore:"))
-    assert all(text in restoring and text not in scheduled for text in ("troupe-backup-key", "RESTORE_PAUSED\n"))
+    assert "troupe-backup-key" in restoring and "troupe-backup-key" not in scheduled
+    assert "name: RESTORE_RESUMED" not in restoring
