@@ -9,9 +9,9 @@
 
 ARG BINARY=compiled
 
-FROM node:22-bookworm-slim AS node
+FROM node:26-bookworm-slim AS node
 
-FROM rust:1.95-bookworm AS compiled
+FROM rust:1.100-bookworm AS compiled
 # The web console is built with npm.
 COPY --from=node /usr/local /opt/node
 ENV PATH=/opt/node/bin:$PATH \

@@ -25,12 +25,12 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - name: Install Rust
-        run: rustup toolchain install 1.95 --profile minimal --target ${{ matrix.target }} && rustup default 1.95
+        run: rustup toolchain install 1.100 --profile minimal --target ${{ matrix.target }} && rustup default 1.100
       - run: deploy/package --target ${{ matrix.target }}
       - name: Run the demo from each package
         run: tests/operations/installed.sh target/packages archive npm pip
@@ -40,8 +40,8 @@ jobs:
           check() {
             docker run --rm --volume "$PWD:/source:ro" --workdir /source "$1" tests/operations/installed.sh target/packages "$2"
           }
-          check node:22-alpine npm
-          check python:3.12-alpine pip
+          check node:26-alpine npm
+          check python:3.15-alpine pip
           check python:3.11-slim-buster pip
           check centos:7 archive
       # Each artifact is complete, and has no package for another platform, which npm and pip would reject.
@@ -64,8 +64,8 @@ jobs:
         run: |
           sudo apt-get update
           sudo apt-get install --yes qemu-user
-          rustup toolchain install 1.95 --profile minimal
-          cargo +1.95 build --locked --package troupe-tests --bin local-cluster
+          rustup toolchain install 1.100 --profile minimal
+          cargo +1.100 build --locked --package troupe-tests --bin local-cluster
       - name: Compare arm64 with x86-64
         run: |
           chmod +x troupe-linux-*/troupe

@@ -26,8 +26,8 @@ shift
 cd "$(dirname "$0")"
 
 python=${PYTHON:-python3}
-"$python" -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-  unavailable "install Python 3.10 or later"
+"$python" -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null ||
+  unavailable "install Python 3.15 or later"
 venv=$cache_dir/sdk-python-$({ "$python" -VV && cat requirements-dev.txt; } | cksum | cut -d ' ' -f 1)
 
 install_tools() {

@@ -7,8 +7,6 @@ After each deploy, a sample of the idle actors must answer with the new code.
 Exit code: 0 if the ratio is within the limit and all answers were correct, 1 if not, 2 for invalid usage.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import itertools

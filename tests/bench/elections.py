@@ -8,8 +8,6 @@ the previous leader wins again. Each group has its own elections: to compare bin
 Exit code: 0 if no transfer was lost or repeated, 1 otherwise, 2 for invalid usage, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

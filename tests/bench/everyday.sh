@@ -6,7 +6,7 @@
 #   tests/bench/everyday.sh operations [REGEX]  the same for each kind of operation, such as `array push` or `json parse`
 #   tests/bench/everyday.sh costs               the costs of a call, a step, a token and a waiting run, relative to BASELINE
 #
-# Requires Node.js 22, for Restate's SDK, and root: Restate looks for updates when it starts, so all processes run in a
+# Requires root: Restate looks for updates when it starts, so all processes run in a
 # network namespace that has only loopback. The clients and the mock API share the machine with the servers.
 # Variables: TROUPE (the binary), ROUNDS (3), SECS (4) per measurement, and VARIED=1 for responses with random text,
 # which shows the disk writes for data that does not compress.
@@ -32,7 +32,6 @@ unavailable() {
   exit 3
 }
 [ -x "$TROUPE" ] || unavailable "$TROUPE does not exist; run cargo build --release, or set TROUPE"
-[ "$(node -p 'parseInt(process.versions.node)')" -ge 22 ] || unavailable "Node.js 22 must be on the PATH"
 unshare -n true || unavailable "creating a network namespace requires root"
 NATS_SERVER=$("$here/../services/nats.sh" --print-path)
 if [[ ${SYSTEMS:-} == *Baseline* ]]; then

@@ -11,8 +11,6 @@ lower also fails, because an outdated baseline would hide the next regression. -
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage, 3 if valgrind is not installed.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

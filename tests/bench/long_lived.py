@@ -4,8 +4,6 @@
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from concurrent.futures import ThreadPoolExecutor

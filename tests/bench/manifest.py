@@ -3,8 +3,6 @@
 The baseline cb662db7 resends requests only if a field of the manifest says so. Later binaries ignore the field.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import tempfile

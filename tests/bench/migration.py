@@ -9,8 +9,6 @@ sample must complete with the result of the new code.
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage. It requires Linux.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

@@ -8,8 +8,6 @@ Exit code: 0 if every token arrived, whether or not the goals were met; 1 if not
 not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import collections

@@ -3,8 +3,6 @@
 Each file is from `troupe bench --compare BASELINE --save FILE`, where the baseline was measured just before.
 """
 
-from __future__ import annotations
-
 import collections
 import json
 import statistics
@@ -19,7 +17,7 @@ for path in sys.argv[1:]:
 print("| work | clients | ops/s | baseline ops/s | median ratio | lowest | highest | pairs |")
 print("|" + " --- |" * 8)
 for (work, clients), runs in pairs.items():
-    rates, ratios = zip(*runs)
+    rates, ratios = zip(*runs, strict=True)
     baseline = statistics.median(rate / ratio for rate, ratio in runs)
     cells = [f"{statistics.median(rates):,.0f}", f"{baseline:,.0f}"]
     cells += [f"{ratio:.2f}" for ratio in (statistics.median(ratios), min(ratios), max(ratios))]

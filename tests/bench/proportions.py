@@ -11,8 +11,6 @@ within each round, and the tables show medians. Every result is verified.
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage. It requires Linux.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import ctypes
@@ -166,7 +164,7 @@ def compare(options: argparse.Namespace, testbed: Testbed) -> None:
         for name, script in chosen.items():
             with running(testbed, options.troupe.resolve(), script) as node:
                 rounds = [[measure(node, f"{size}-{at}", size) for size in sizes] for at in range(options.rounds)]
-            small, large = (statistics.median(column) for column in zip(*rounds))
+            small, large = (statistics.median(column) for column in zip(*rounds, strict=True))
             print(f"| {name} | {small:.2f} | {large:.2f} | {large / small:.1f} |", flush=True)
 
 

@@ -6,8 +6,6 @@ the fraud monitor of the examples. For streams it also compares the busiest node
 Exit code: 0 if every message was counted once, 1 if not, 2 for invalid usage, 3 without cgroups.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

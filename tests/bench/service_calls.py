@@ -2,7 +2,7 @@
 """Measures workflows whose steps run in an external service process, and prints Markdown tables.
 
 socket    Calls per second of one service on the SDK's socket and as a bare NATS responder, in both languages.
-restate   A workflow of five steps on Troupe and on Restate, with the steps in Node.js. Requires Node.js 22, and root,
+restate   A workflow of five steps on Troupe and on Restate, with the steps in Node.js. Requires root,
           because all processes then run in a network namespace that has only loopback. With --nodes, the
           clients and Troupe's service connect to the first node.
 
@@ -14,8 +14,6 @@ does not limit the clients.
 
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
-
-from __future__ import annotations
 
 import argparse
 import ctypes
@@ -162,7 +160,7 @@ def print_table(results: dict[str, list[Figures]], unit: str, per_workflow: int)
 
 def print_ratio(results: dict[str, list[Figures]], ours: str, theirs: str, goal: float) -> None:
     ratio = median(results[ours], "rate") / median(results[theirs], "rate")
-    pairs = [one["rate"] / other["rate"] for one, other in zip(results[ours], results[theirs])]
+    pairs = [one["rate"] / other["rate"] for one, other in zip(results[ours], results[theirs], strict=False)]
     verdict = f"{goal:g}: {'met' if ratio >= goal else 'missed'}"
     print(f"| {ours} | {theirs} | {ratio:.2f} | {min(pairs):.2f} to {max(pairs):.2f} | {verdict} |")
 
@@ -196,8 +194,6 @@ def isolate_network() -> None:
 def compare_with_restate(testbed: Testbed, options: argparse.Namespace) -> None:
     steps = 5
     packages.require("node", "npm", "ip")
-    if int(run("node", "--print", "parseInt(process.versions.node)")) < 22:
-        raise Unavailable("restate: not available: its SDK requires Node.js 22; put that first on the PATH")
     language = packages.typescript(testbed.directory, PROGRAMS, RESTATE_NPM)
     tool("nats.sh")
     isolate_network()

@@ -1,7 +1,5 @@
 """Starts the systems that service_calls.py measures, each with empty data and its default settings."""
 
-from __future__ import annotations
-
 import json
 import signal
 import socket
@@ -68,7 +66,7 @@ def troupe(
         bus_url = processes["nats"].url
     numbers = range(1, nodes + 1)
     started = [testbed.start_node(f"node{n}", [binary], cluster=CLUSTER, bus=bus_url, expect=nodes) for n in numbers]
-    for number, server in zip(numbers, started):
+    for number, server in zip(numbers, started, strict=False):
         processes[server_role(number)] = server.await_ready()
     node, url = started[0], started[0].url
     manifest.write(binary, language.directory)

@@ -5,8 +5,6 @@ Thirty workers run workflows of empty steps at a fixed rate. The collector takes
 with 503 for 10 s. Exit code: 0 if every span arrived, 1 if not, 2 for invalid usage.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import http.client

@@ -56,7 +56,7 @@ def tool(name: str) -> str:
     return os.environ[f"TOOL_{name}"]
 
 
-def helm(*arguments: str, values: dict[str, Any]) -> "subprocess.CompletedProcess[str]":
+def helm(*arguments: str, values: dict[str, Any]) -> subprocess.CompletedProcess[str]:
     """Runs a Helm command that takes the chart as its last argument."""
     command = [tool("HELM"), *arguments, str(CHART), "--values", "-"]
     return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)

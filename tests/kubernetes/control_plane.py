@@ -8,8 +8,9 @@ import subprocess
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Callable, Optional, TypeVar
+from typing import Any
 
 from chart import tool
 
@@ -26,10 +27,9 @@ UNVERIFIED.check_hostname = False
 UNVERIFIED.verify_mode = ssl.CERT_NONE
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=UNVERIFIED))
 
-T = TypeVar("T")
 
 
-def http(method: str, url: str, body: Any = None, headers: Optional[dict[str, str]] = None) -> tuple[int, Any]:
+def http(method: str, url: str, body: Any = None, headers: dict[str, str] | None = None) -> tuple[int, Any]:
     """Returns the status and the body, decoded if it is JSON. The status is 0 if there was no response."""
     data = None if body is None else json.dumps(body).encode()
     request = urllib.request.Request(url, data, headers or {}, method=method)
@@ -56,7 +56,7 @@ def api(method: str, path: str, body: Any = None) -> Any:
     return response
 
 
-def wait(description: str, condition: Callable[[], Optional[T]], seconds: int = 180) -> T:
+def wait[T](description: str, condition: Callable[[], T | None], seconds: int = 180) -> T:
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < deadline, f"timed out waiting until {description}"
@@ -64,13 +64,13 @@ def wait(description: str, condition: Callable[[], Optional[T]], seconds: int = 
     return result
 
 
-def shell(script: str, directory: Optional[Path] = None) -> str:
+def shell(script: str, directory: Path | None = None) -> str:
     done = subprocess.run(["bash", "-euo", "pipefail", "-c", script], cwd=directory, capture_output=True, text=True)
     assert done.returncode == 0, f"{script}\n{done.stderr}"
     return done.stdout
 
 
-def serve(directory: Path, program: str, arguments: str) -> "subprocess.Popen[bytes]":
+def serve(directory: Path, program: str, arguments: str) -> subprocess.Popen[bytes]:
     with open(directory / f"{Path(program).name}.log", "ab") as log:
         return subprocess.Popen([program, *arguments.split()], cwd=directory, stdout=log, stderr=log)
 

@@ -15,7 +15,7 @@ import subprocess
 import threading
 import time
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from chart import tool
 from control_plane import HOST, api, http, shell, try_api
@@ -47,7 +47,7 @@ def expand(text: str, environment: dict[str, str]) -> str:
 
 
 class Pod:
-    def __init__(self, kubelet: "Kubelet", manifest: Any, number: int) -> None:
+    def __init__(self, kubelet: Kubelet, manifest: Any, number: int) -> None:
         self.kubelet, self.manifest, self.spec = kubelet, manifest, manifest["spec"]
         self.name, self.namespace = manifest["metadata"]["name"], manifest["metadata"]["namespace"]
         self.prefix = f"/api/v1/namespaces/{self.namespace}"
@@ -64,7 +64,7 @@ class Pod:
         path = self.directory / f"{container}.log"
         return path.read_text() if path.exists() else ""
 
-    def source_files(self, source: Any) -> Optional[dict[str, bytes]]:
+    def source_files(self, source: Any) -> dict[str, bytes] | None:
         """Returns the files of one source of a projected volume, or None if something that it requires is missing."""
         [(kind, selector)] = source.items()
         if kind == "serviceAccountToken":
@@ -118,7 +118,7 @@ class Pod:
             variables[variable["name"]] = value
         return variables
 
-    def execute(self, container: Any, command: list[str]) -> "subprocess.Popen[bytes]":
+    def execute(self, container: Any, command: list[str]) -> subprocess.Popen[bytes]:
         root, user = self.kubelet.root, self.spec["securityContext"]
         script = []
         for mount in container["volumeMounts"]:

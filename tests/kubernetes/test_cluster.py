@@ -260,7 +260,7 @@ class Cluster(unittest.TestCase):
 
     def start_object_store(self):
         self.keys = {"AWS_ACCESS_KEY_ID": "troupe", "AWS_SECRET_ACCESS_KEY": os.urandom(16).hex()}
-        credentials = dict(zip(["accessKey", "secretKey"], self.keys.values()))
+        credentials = dict(zip(["accessKey", "secretKey"], self.keys.values(), strict=False))
         identity = {"name": "troupe", "credentials": [credentials], "actions": ["Admin", "Read", "Write", "List"]}
         (directory / "weed").mkdir()
         (directory / "weed/s3.json").write_text(json.dumps({"identities": [identity]}))

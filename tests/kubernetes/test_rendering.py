@@ -82,7 +82,7 @@ class Rendering(unittest.TestCase):
     def test_a_wrong_value_is_named(self):
         with ThreadPoolExecutor(2) as pool:
             results = pool.map(lambda case: helm("template", "troupe", values=case[0]), WRONG_VALUES)
-        for (values, expected), done in zip(WRONG_VALUES, results):
+        for (values, expected), done in zip(WRONG_VALUES, results, strict=True):
             with self.subTest(values):
                 self.assertNotEqual(done.returncode, 0)
                 self.assertIn(expected, done.stderr)

@@ -1,7 +1,5 @@
 """Finds the code blocks of a page, and the commands in them."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The test of one page: its code blocks, a directory, a terminal, and a port for a node."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping

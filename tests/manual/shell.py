@@ -1,7 +1,5 @@
 """A reader's terminal: one Bash process that keeps its directory, its variables and its background jobs."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

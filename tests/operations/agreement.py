@@ -6,8 +6,6 @@ The cases are those of tests/model/agreement.md and tests/lang. The reference is
 and outbox messages.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

@@ -9,8 +9,6 @@ Use optimized binaries: under emulation, the nodes of a debug build can miss the
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

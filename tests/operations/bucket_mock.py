@@ -4,8 +4,6 @@ It requires checksums as Object Lock does, and parts of equal size. It has no `D
 uploads and breaks downloads.
 """
 
-from __future__ import annotations
-
 import base64
 import collections
 import contextlib

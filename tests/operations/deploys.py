@@ -5,14 +5,12 @@ Each deploy changes one constant. The test fails if the deploys add more than `-
 to another worker takes more than `--delay` longer than the slowest one without deploys.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Callable
 
 from steps import back_up
 from testbed import Cluster, Failure, Testbed, main, tool

@@ -6,8 +6,6 @@ Every transfer must be applied exactly once, also in the backup that is taken on
 passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

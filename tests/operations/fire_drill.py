@@ -1,7 +1,5 @@
 """Lets Prometheus scrape a real cluster with the shipped configuration, and checks that faults fire their alerts."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import math

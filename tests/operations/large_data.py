@@ -7,8 +7,6 @@ The nodes share an ext4 file system in a temporary file, so the drill needs root
 Exit code: 0 if it passed, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import base64

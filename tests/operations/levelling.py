@@ -10,11 +10,9 @@ slower sawtooth is judged by its peaks instead, which requires a whole period in
 A steady leak fails if it exceeds the tolerance per third of the run. A smaller leak passes.
 """
 
-from __future__ import annotations
-
 import statistics
-from collections.abc import Sequence
-from typing import Callable, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 SAMPLES_MIN = 15
 

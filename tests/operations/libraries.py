@@ -5,8 +5,6 @@ Their results must equal those of Node.js.
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

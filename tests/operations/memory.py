@@ -1,7 +1,5 @@
 """Holds the nodes of a drill to the memory limit of the Helm chart."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from pathlib import Path

@@ -8,8 +8,6 @@ values; every combination of a scope, an operation of the scheduler and a shape 
 scheduler makes of a script's value, on large ones.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import http.client

@@ -10,16 +10,15 @@ pollers       Hundreds of runs wake four times a second, also while the others a
 Exit code: 0 if the drill passed, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
 from migration_orders import ORDERS, SERVICES, Client, check_ledgers, complete, edited, expect, place
 from steps import await_redundancy
@@ -88,7 +87,7 @@ def orders(cluster: Cluster, options: argparse.Namespace) -> None:
     place(client, options.runs)
     source = edited(ORDERS.read_text(), '"shipped"', '"sent"')
     # The leader of the system group runs the job. The API does not name it, so each node is killed in one migration.
-    for victim, action in zip(cluster.nodes, ("validate", "label", "pick")):
+    for victim, action in zip(cluster.nodes, ("validate", "label", "pick"), strict=False):
         source = with_helper(source, action)
         migrate_and_kill(cluster, victim, source)
     complete(client, range(options.runs), "sent")

@@ -1,15 +1,13 @@
 """Starts, edits and completes the orders of the migration drill and the migration benchmark."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import threading
 import uuid
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
 from testbed import Failure, until
 

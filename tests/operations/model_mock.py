@@ -3,8 +3,6 @@
 The server uses one event loop, because it must hold thousands of responses open.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -6,8 +6,6 @@ cluster, causes faults, and runs the dashboard's queries; that needs Linux with 
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import shutil

@@ -5,8 +5,6 @@ The client sends each request after the previous response. The test fails if `tr
 worker, or if the 99th percentile grows by more than `--factor`.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import statistics

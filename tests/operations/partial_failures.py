@@ -7,8 +7,6 @@ Clients and services use the TypeScript SDK. Every order must be paid, booked an
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import contextlib
@@ -240,7 +238,8 @@ class Drill:
         leader = self.cluster.leader()
         nodes = [leader, next(node for node in self.cluster.nodes if node is not leader)]
         # A node is restarted first, because it cannot stop while its own disk is slow.
-        restarts_first = sorted(zip(pair, nodes), key=lambda it: it[0] not in ("lost-file", "restart", "full-disk"))
+        assigned = zip(pair, nodes, strict=True)
+        restarts_first = sorted(assigned, key=lambda it: it[0] not in ("lost-file", "restart", "full-disk"))
         with contextlib.ExitStack() as faults:
             for fault, node in restarts_first:
                 faults.enter_context(self.lasting(fault, node))

@@ -6,8 +6,6 @@ charges, a bug is fixed and resumed, and an earlier backup is restored. Exit cod
 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import collections
 import json

@@ -1,7 +1,5 @@
 """A cluster without TLS or authentication, and the Node.js programs that use it through this checkout's SDK."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -7,8 +7,6 @@ library writes through PgBouncer in transaction mode, which must be installed.
 Exit code: 0 if it passed, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import http.client

@@ -4,8 +4,6 @@
 Exit code: 0 if the cost is flat, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 from functools import partial
 

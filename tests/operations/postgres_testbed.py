@@ -1,7 +1,5 @@
 """A PostgreSQL server, and the programs that use it through this checkout's SDKs."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -7,10 +7,9 @@ and must keep every acknowledged transfer.
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
+import operator
 import re
 import shlex
 import time
@@ -77,8 +76,8 @@ def await_replication(cluster: Cluster, node: Server) -> None:
     def applied(server: Server) -> list[int]:
         return [shard["applied"] for shard in json.loads(cluster.request(server, "GET", "/v1/cluster")[1])["shards"]]
 
-    goals = [max(counts) for counts in zip(*map(applied, cluster.nodes))]
-    until(f"{node.name} to catch up", lambda: all(count >= goal for count, goal in zip(applied(node), goals)))
+    goals = [max(counts) for counts in zip(*map(applied, cluster.nodes), strict=False)]
+    until(f"{node.name} to catch up", lambda: all(map(operator.ge, applied(node), goals, strict=False)))
 
 
 def recover(cluster: Cluster, outdated: Server, newest: Server) -> None:

@@ -7,8 +7,6 @@ Each step prints the longest wait of a transfer. Exit code: 0 if the test passed
 available.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

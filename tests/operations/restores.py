@@ -6,8 +6,6 @@ order must be charged exactly once, except those that the operator has cancelled
 it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import collections
 import contextlib

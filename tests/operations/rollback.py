@@ -7,8 +7,6 @@ the hold, and restore a backup from it. Exit code: 0 if the test passed, 1 if it
 not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import collections
 import json

@@ -6,8 +6,6 @@ The vendor echoes each key in escaped forms. The search covers the data, a backu
 Exit code: 0 if it passed, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import gzip

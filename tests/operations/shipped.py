@@ -1,7 +1,5 @@
 """Reads the alert rules and the dashboard in deploy/monitoring."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

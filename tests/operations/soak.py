@@ -6,8 +6,6 @@ fill at the default load, so a run of less than 45 minutes, or with less load, m
 Linux and 4 GiB of disk. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

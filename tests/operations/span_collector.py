@@ -1,7 +1,5 @@
 """An OTLP/HTTP collector that counts spans by name, and can be slow or unavailable."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

@@ -6,8 +6,6 @@ applied exactly once and the replicas must agree, including one that replays the
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

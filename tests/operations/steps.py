@@ -1,7 +1,5 @@
 """Observes and operates the raft groups of a cluster, for resize.py and upgrade.py."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Sequence

@@ -6,8 +6,6 @@ one response per step. The API key is a secret that some responses echo, and mus
 backup, log or trace. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import collections

@@ -1,7 +1,5 @@
 """A payment server for payments.py that deduplicates like Stripe, and injects faults."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import http.server

@@ -6,8 +6,6 @@ upgrades, against a mock with faults. Every period must be charged once, and eve
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

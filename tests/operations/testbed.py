@@ -3,8 +3,6 @@
 Every server listens on a free loopback port, keeps its files in a temporary directory, and ends with the test.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import http.client
@@ -20,15 +18,14 @@ import tempfile
 import threading
 import time
 import urllib.parse
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Callable, NoReturn, TypeVar, Union
+from typing import Any, NoReturn
 
 ROOT = Path(__file__).resolve().parents[2]
 HOST = "127.0.0.1"
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
-T = TypeVar("T")
-Command = Sequence[Union[str, Path]]
+Command = Sequence[str | Path]
 
 
 class Failure(Exception):
@@ -85,7 +82,7 @@ def run(*command: str | Path, cwd: Path | None = None, env: Mapping[str, str] | 
     return result.stdout
 
 
-def until(what: str, condition: Callable[[], T | None], seconds: float = 90) -> T:
+def until[T](what: str, condition: Callable[[], T | None], seconds: float = 90) -> T:
     """Polls until `condition` returns a true value. A network error counts as false."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:

@@ -4,8 +4,6 @@ Each transfer is retried with its idempotency key until it is acknowledged, so n
 have applied every transfer exactly once.
 """
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import http.client

@@ -1,7 +1,5 @@
 """Makes this checkout's TypeScript SDK available to the programs of a test."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -7,8 +7,6 @@ happen exactly once, and a backup of the old cluster must be restored as one gro
 if it failed, 3 if a tool or the release is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 from pathlib import Path

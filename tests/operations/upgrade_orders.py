@@ -1,7 +1,5 @@
 """The orders of upgrade.py and rollback.py: sagas that stay open while the nodes change their binary."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import http.server

@@ -1,7 +1,5 @@
 """A steady mixed workload, with a ledger of what the cluster acknowledged."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import http.client
@@ -10,9 +8,9 @@ import itertools
 import json
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
 from testbed import HOST, NETWORK_ERRORS, Cluster, Failure, until
 

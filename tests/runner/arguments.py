@@ -1,7 +1,5 @@
 """Reads the command line of ./test."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Runs checks as processes, each exactly once, and measures them."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

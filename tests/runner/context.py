@@ -1,7 +1,5 @@
 """The options and the results of one run of a suite."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The drills, which put optimized nodes through an incident or an operation at a realistic size."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the requested suites, and prints the summary."""
 
-from __future__ import annotations
-
 import os
 import signal
 import textwrap

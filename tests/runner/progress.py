@@ -1,7 +1,5 @@
 """Records the result of each suite of `./test all` with its commit, so that an interrupted run can continue."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -3,8 +3,6 @@
 A test is named DIRECTORY/TARGET PATH, as in `tests/end_to_end backup::an_interrupted_backup_resumes`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from enum import Enum, auto

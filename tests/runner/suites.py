@@ -1,7 +1,5 @@
 """The suites. The first line of each function's documentation appears in ./test --help."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import functools

@@ -1,7 +1,5 @@
 """Builds Troupe, and installs the services and tools that suites need."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -27,9 +27,9 @@ unavailable() {
 for program in node npm python3 curl; do
   command -v "$program" >/dev/null || unavailable "$program is not installed"
 done
-node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || unavailable "Node.js is older than 20"
-python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-  unavailable "Python is older than 3.10, or cannot create virtual environments"
+node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' || unavailable "Node.js is older than 26"
+python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null ||
+  unavailable "Python is older than 3.15, or cannot create virtual environments"
 
 repository=$(cd "$(dirname "$0")/../.." && pwd)
 if [ "$long" = 1 ]; then
@@ -198,8 +198,6 @@ drive_on_postgres() { # the command of the tests
 # Vitest and `troupe test` must each run their own test, and no other.
 check_vitest() {
   local report
-  # On Node.js 20, npm selects an older version, whose peer dependencies differ from those of the latest.
-  npm install --save-dev --dry-run vitest@latest
   npm install --save-dev vitest
   echo 'import { expect, test } from "vitest"; test("in Node.js", () => expect(process.pid).toBeTruthy());' >node.test.js
   echo 'test("in Troupe", () => { expect(1 + 1).toBe(2); });' >worker.test.js

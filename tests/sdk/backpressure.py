@@ -1,7 +1,5 @@
 """Long scenarios on one node: a consumer that stops must not make any process buffer without limit."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

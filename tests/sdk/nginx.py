@@ -1,7 +1,5 @@
 """Runs nginx with the configuration that docs/operate/proxies.md shows."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os

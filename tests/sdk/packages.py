@@ -1,7 +1,5 @@
 """Builds the npm archive and the wheel, and installs them outside the checkout as a user would."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys
@@ -77,8 +75,6 @@ def python(directory: Path, programs: Path, packages: Sequence[str]) -> Language
 def install(directory: Path, programs: Path, npm: Sequence[str], pip: Sequence[str]) -> list[Language]:
     """Installs each SDK together with a copy of `programs` and the packages that those need."""
     require("node", "npm")
-    if sys.version_info[:2] < (3, 10):
-        raise Unavailable("sdk: not available: the Python SDK requires Python 3.10")
     with ThreadPoolExecutor() as pool:
         jobs = [pool.submit(typescript, directory, programs, npm), pool.submit(python, directory, programs, pip)]
         return [job.result() for job in jobs]

@@ -8,8 +8,6 @@ Requires Linux, Node.js, pip, openssl, nginx or micromamba, and access to the np
 Exit code: 0 if the tests pass, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import sys
@@ -17,7 +15,6 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TypeVar
 
 sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in ("", "operations")]
 
@@ -43,10 +40,9 @@ SHORT = single_node.SCENARIOS | ledger.SHORT
 ON_ONE = SHORT | backpressure.SCENARIOS
 ON_THREE = three_nodes.SCENARIOS | ledger.LONG
 
-D = TypeVar("D", bound=Deployment)
 
 
-def run_scenarios(
+def run_scenarios[D: Deployment](
     testbed: Testbed,
     deployment: D,
     languages: list[packages.Language],

@@ -1,7 +1,5 @@
 """Starts the servers of the suite: Jaeger, a single node, and a secured cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The default scenarios: kills in the middle of a workflow and of a stream, a trace, bad input, and the handles."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable

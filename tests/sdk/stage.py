@@ -4,8 +4,6 @@ A program reports events as JSON lines. At certain points, it waits for as long 
 uses that to inject a fault at a known point of a run, whatever the speed of the machine.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Long scenarios on a secured cluster: failover, a rolling restart, a service on NATS, and revoked tokens."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """Writes the source of the shop after any list of commits, as its author would."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The kinds of commits, and the sequence of changes that a seed stands for."""
 
-from __future__ import annotations
-
 import functools
 import random
 from dataclasses import dataclass

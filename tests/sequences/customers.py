@@ -1,7 +1,5 @@
 """The customers of the shop. They tell the ledger what they ask for, and leave work waiting across each change."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import random

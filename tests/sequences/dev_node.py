@@ -1,7 +1,5 @@
 """A development node with a manual clock, and the HTTP server through which its workers reach the ledger."""
 
-from __future__ import annotations
-
 import http.client
 import http.server
 import json

@@ -4,8 +4,6 @@ It knows nothing of programs or migrations. Each payment states the fields of it
 earlier payments.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import asdict, dataclass
 from typing import Any

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Applies generated sequences of commits, reverts and rollbacks to a running shop. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """The team that applies one sequence of changes to the running shop, and reacts to the exit code of each command."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Sequence

@@ -98,7 +98,7 @@ case $action in
   compose)
     find_compose || unavailable "Compose is not installed; run tests/services/docker.sh"
     ;;
-  rust) get_images rust:1.95-bookworm node:22-bookworm-slim ;;
+  rust) get_images rust:1.100-bookworm node:26-bookworm-slim ;;
   stop) stop_engine ;;
   client)
     engine_is_running || {

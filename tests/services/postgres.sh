@@ -12,7 +12,7 @@ read_options "$@"
 version=17.6
 packages=(pg@8.23.1 @types/pg@8.23.1 drizzle-orm@0.45.4 kysely@0.28.21 knex@3.3.0 postgres@4.4.0
   @electric-sql/pglite@0.6.4)
-modules=(asyncpg==0.32.0 "psycopg[binary]==3.3.11" psycopg-pool==3.3.4 "sqlalchemy[asyncio]==2.1.10")
+modules=(asyncpg==0.32.0 "psycopg[binary]==3.3.11" psycopg-pool==3.3.4 "sqlalchemy[asyncio]==2.1.11")
 root=$(cd "$(dirname "$0")/../.." && pwd)
 drivers=$cache_dir/postgres
 

@@ -13,7 +13,7 @@
 tool=${1:-}
 package=$tool
 case $tool in
-  ruff) version=0.17.8 ;;
+  ruff) version=0.17.9 ;;
   mypy) version=2.5.0 ;;
   oxlint) version=1.99.0 ;;
   shellcheck) version=0.11.0 ;;

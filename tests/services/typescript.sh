@@ -9,7 +9,7 @@
 . "$(dirname "$0")/lib.sh"
 read_options "$@"
 
-packages=(typescript@5.9.3 openapi-typescript@7.13.0 openapi-fetch@0.17.0 @types/node@22.19.3 esbuild@0.28.2)
+packages=(typescript@5.9.3 openapi-typescript@7.13.0 openapi-fetch@0.17.0 @types/node@26.6.13 esbuild@0.28.2)
 cached="$cache_dir/bin/tsc"
 
 # Succeeds if the program is tsc 5.5 or newer, which infers type predicates.

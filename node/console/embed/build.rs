@@ -37,7 +37,7 @@ fn main() -> io::Result<()> {
             Ok(built) => list(&built, &built, &mut table)?,
             Err(error) => {
                 let remedy = format!(
-                    "Install Node.js 20.19 or newer with npm, or set {MODE}=skip to build without the console."
+                    "Install Node.js 26 or newer with npm, or set {MODE}=skip to build without the console."
                 );
                 for line in format!("cannot build the web console: {error}\n{remedy}").lines() {
                     println!("cargo::error={line}");

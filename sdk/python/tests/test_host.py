@@ -40,7 +40,7 @@ def test_arguments_are_validated_by_their_annotations(service, call):
         return Charge(cents=charge.cents + tip)
 
     @service.handler(name="addUp")
-    async def add_up(*charges: "Charge", context: troupe.Context) -> "NotResolvable":  # noqa: F821
+    async def add_up(*charges: "Charge", context: troupe.Context) -> NotResolvable:  # noqa: F821, UP037
         return sum(charge.cents for charge in charges)
 
     assert call("charge", {"cents": 5})["value"] == {"cents": 6}
@@ -57,11 +57,11 @@ def test_arguments_are_validated_by_their_annotations(service, call):
 
 
 def test_the_context_never_takes_the_place_of_an_argument(service, call):
-    def partly(prefix, id, permanently=False, *, pool: "Unimported" = None, ctx: "Context" = None):  # noqa: F821
+    def partly(prefix, id, permanently=False, *, pool: Unimported = None, ctx: Context | None = None):  # noqa: F821
         return [prefix, id, permanently, pool, ctx is troupe.context()]
 
     class Optionally:
-        async def __call__(self, flag: "bool" = False, context: "Annotated[troupe.Context | None, 1]" = None):
+        async def __call__(self, flag: bool = False, context: Annotated[troupe.Context | None, 1] = None):
             return [flag, context is troupe.context()]
 
     service.handler(functools.partial(partly, "p", pool="db"))
@@ -267,7 +267,7 @@ def test_mistakes_in_a_service_are_reported_before_it_connects():
 
     def opaque(lock: threading.Thread): ...
     def keyword(*, name: str): ...
-    def unresolved(order: "Missing"): ...  # noqa: F821
+    def unresolved(order: Missing): ...  # noqa: F821
 
     for function, cause in [(generator, "ctx.emit"), (opaque, "`lock`"), (keyword, "`name`"), (unresolved, "Missing")]:
         service = troupe.Service(unique())

@@ -6,12 +6,11 @@ import subprocess
 import sys
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, NotRequired, TypedDict
 
 import pytest
 from pydantic import BaseModel, Field
 from support import HERE
-from typing_extensions import NotRequired, TypedDict
 
 import troupe
 from troupe.stubs import _main, generate
@@ -27,7 +26,7 @@ class Tree:
     """Matches */ and more."""
 
     color: Color
-    children: list["Tree"] = field(default_factory=list)
+    children: list[Tree] = field(default_factory=list)
 
 
 class Card(BaseModel):

@@ -11,7 +11,6 @@ import typing
 
 import httpx
 import pytest
-import typing_extensions
 from support import HERE
 
 import troupe
@@ -56,11 +55,11 @@ def shape_of_schema(schema):
 
 def test_wire_types_match_the_node(env):
     schemas = httpx.get(f"{env.url}/openapi.json", trust_env=False).json()["components"]["schemas"]
-    declared = {name: kind for name, kind in vars(troupe.wire).items() if typing_extensions.is_typeddict(kind)}
+    declared = {name: kind for name, kind in vars(troupe.wire).items() if typing.is_typeddict(kind)}
     assert "Accepted" in declared
     for name, kind in declared.items():
         assert kind.__required_keys__ == set(schemas[name].get("required", [])), name
-        for field, annotation in typing_extensions.get_type_hints(kind).items():
+        for field, annotation in typing.get_type_hints(kind).items():
             assert shape_of_annotation(annotation) == shape_of_schema(schemas[name]["properties"][field]), (name, field)
 
 

@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -20,7 +20,7 @@ from troupe._values import decode, milliseconds, validate
 
 class Line(BaseModel, strict=True):
     unit_price: Any = Field(alias="unitPrice")
-    at: datetime = datetime(2030, 1, 2, tzinfo=timezone.utc)
+    at: datetime = datetime(2030, 1, 2, tzinfo=UTC)
 
 
 @dataclass

@@ -1,9 +1,8 @@
 """Input for type checkers. Exactly the lines that end in `# error` must be rejected."""
 
-from typing import Any, Protocol
+from typing import Any, Protocol, assert_type
 
 from pydantic import BaseModel, TypeAdapter
-from typing_extensions import assert_type
 
 import troupe
 

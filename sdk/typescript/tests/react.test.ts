@@ -16,8 +16,6 @@ const { useLive, useOutput, usePresence, useStatus } = hooks;
 
 const window = new Window();
 Object.assign(globalThis, { window, document: window.document, IS_REACT_ACT_ENVIRONMENT: true });
-// React reads `navigator` when it is loaded, which Node.js 20 does not have.
-if (!("navigator" in globalThis)) Object.assign(globalThis, { navigator: window.navigator });
 const { createRoot } = await import("react-dom/client");
 after(() => window.happyDOM.close());
 

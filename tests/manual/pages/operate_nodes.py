@@ -1,7 +1,5 @@
 """The nodes, workers and terminal commands that the tests of docs/operate and docs/start share."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Provides the SDKs, npm packages and a mock web server to the pages about services and SDKs."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -5,8 +5,6 @@ starts with a comment such as `// math.js` is another file, `json` is the manife
 sent to the last exported worker, and `output` is what `troupe run` prints for the remedy.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The guides whose examples use an SDK: both SDKs, PostgreSQL, live applications and agents."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

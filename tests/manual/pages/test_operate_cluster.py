@@ -1,7 +1,5 @@
 """The pages on running, repairing and upgrading a cluster."""
 
-from __future__ import annotations
-
 from operate_nodes import (
     COUNTER,
     ROUND_TRIP_MS,
@@ -108,7 +106,7 @@ def recovery(page: Page) -> None:
     *procedure, remove = commands(page, "--system", {"http://node-1:7070": survivor.url})
     # With two groups, `--shard` recovers one and leaves the other to `--all`.
     procedure[2:2] = commands(page, "--shard 3")
-    for preview, recover in zip(procedure[::2], procedure[1::2]):
+    for preview, recover in zip(procedure[::2], procedure[1::2], strict=False):
         page.wait_for(f"{preview.line.partition('#')[0]} 2>&1", "nothing was changed")
         page.execute(recover, 0)
     page.execute(remove, 0)

@@ -1,7 +1,5 @@
 """The pages on backups, erasure, quotas, monitoring and tracing."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

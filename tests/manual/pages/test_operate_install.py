@@ -1,7 +1,5 @@
 """The pages on installation and Kubernetes, whose commands mostly need more than a test can provide."""
 
-from __future__ import annotations
-
 import re
 
 from operate_nodes import add_to_path, run_script

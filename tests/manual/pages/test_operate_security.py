@@ -1,7 +1,5 @@
 """The pages on access rules, identity providers and reverse proxies."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

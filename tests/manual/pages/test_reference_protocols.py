@@ -132,7 +132,7 @@ def service_socket(page):
     page.write("transcript", transcript)
     received = page.run(f"{sys.executable} {FIXTURES}/socket_host.py {page.port} Bank transcript").splitlines()
     expected = [json.loads(line[1:]) for line in transcript.splitlines() if line.startswith("←")]
-    for frame, shown in zip(map(json.loads, received), expected):
+    for frame, shown in zip(map(json.loads, received), expected, strict=False):
         for field in shown.keys() - {"id", "key", "timeout_ms"}:
             assert frame[field] == shown[field], (frame, shown)
         assert shown.keys() <= frame.keys(), (frame, shown)

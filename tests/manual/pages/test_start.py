@@ -1,7 +1,5 @@
 """The introductions: the programming model, the comparison with Temporal, and the application templates."""
 
-from __future__ import annotations
-
 import re
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -93,7 +91,8 @@ def decide_about_requests(page: Page) -> None:
     address = f"{HOST}:{bank.server_port}"
     page.run(f"troupe node --http-allow {address}")
     deploy(page, PAYMENT)
-    for key, (decision, status) in enumerate(zip(commands(page, "--resend"), ("completed", "completed", "failed"))):
+    decisions = zip(commands(page, "--resend"), ("completed", "completed", "failed"), strict=False)
+    for key, (decision, status) in enumerate(decisions):
         page.run(f"""troupe start Order --key {key} --input '"http://{address}/{key}"'""")
         await_status(page, f"Order/{key}", "suspended")
         page.execute(Command(decision.line.replace("Order/7", f"Order/{key}"), ""), 0)

@@ -1,7 +1,5 @@
 """The parts of the scenario that `troupe` commands perform. Each command begins before the fault and outlasts it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

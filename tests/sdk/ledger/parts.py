@@ -1,7 +1,5 @@
 """The parts of the scenario that use an SDK. Each begins before the fault and ends after it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor

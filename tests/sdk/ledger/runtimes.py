@@ -1,7 +1,5 @@
 """Starts the application of tests/sdk/programs/ledger under each kind of server, and sends operations to it."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json
@@ -20,7 +18,7 @@ from sdk.ledger.trial import WAIT_SECONDS, Trial
 from sdk.stage import Program, check, check_equal
 
 NPM = ["jest@30.5.2"]
-PIP = ["celery[redis]==5.7.0", "gunicorn==27.0.1", "redis==8.2.1", "starlette==1.11.2", "uvicorn==0.58.0"]
+PIP = ["celery[redis]==5.7.0", "gunicorn==27.0.1", "redis==8.2.1", "starlette==1.11.2", "uvicorn==0.59.1"]
 # Five operations stay open across the fault, and each occupies a thread or a process. In Celery, up to six more
 # processes wait for an operation that they have passed on.
 SLOTS = 12

@@ -1,13 +1,10 @@
 """The scenarios of the ledger suite."""
 
-from __future__ import annotations
-
 import functools
 import json
 from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from steps import await_redundancy, groups, named
 from testbed import until
@@ -18,7 +15,6 @@ from sdk.ledger.trial import Fault, Trial
 from sdk.servers import Deployment, Triple
 from sdk.stage import MIB, Stage, check, check_equal
 
-A = TypeVar("A")
 WORKERS = Path(__file__).resolve().parents[1] / "programs/ledger/workers.ts"
 TIMEOUT_SECONDS = 2
 # Clients retry for 30 seconds, so a shorter wait would also succeed if they counted each cut as a failure.
@@ -33,7 +29,7 @@ def launch(stage: Stage, timeout: int | None, start: Callable[[Application], Non
     return application
 
 
-def run_with_kill(trial: Trial, triple: Triple, scenario: Sequence[Callable[[Trial, A], None]], argument: A) -> None:
+def run_with_kill[A](trial: Trial, triple: Triple, scenario: Sequence[Callable[[Trial, A], None]], argument: A) -> None:
     """Kills the node that leads the most groups. It stays down until all parts have ended."""
     leaders = until("a leader", lambda: Counter(group.leader for group in groups(triple.cluster) if group.leader))
     victim = named(triple.cluster, leaders.most_common()[0][0])

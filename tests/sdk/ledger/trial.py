@@ -1,7 +1,5 @@
 """Runs the parts of a scenario concurrently, with one fault in the middle of them all, and keeps their ledger."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

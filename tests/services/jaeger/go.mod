@@ -1,8 +1,6 @@
 module troupe.example/tests/services/jaeger
 
-go 1.22.0
-
-toolchain go1.23.2
+go 1.27.0
 
 require (
 	github.com/open-telemetry/opentelemetry-collector-contrib/pkg/translator/jaeger v0.111.0

@@ -45,7 +45,7 @@ fn main() -> io::Result<()> {
             Ok(()) => list(&project.join("dist"), &mut libraries)?,
             Err(error) => {
                 let remedy = format!(
-                    "Install Node.js 20.19 or newer with npm, or set {MODE}=skip to build a binary in which programs \
+                    "Install Node.js 26 or newer with npm, or set {MODE}=skip to build a binary in which programs \
                      cannot use streams, `Intl` or the modules of Node.js."
                 );
                 for line in

@@ -24,7 +24,7 @@ use crate::gateway::GatewayError;
 const NONCE_PLACEHOLDER: &str = "__CSP_NONCE__";
 
 const NOT_BUILT: &str = "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Troupe</title>\
-    <h1>This build has no console</h1><p>The binary was built without the web console, which needs Node.js 20.19 or \
+    <h1>This build has no console</h1><p>The binary was built without the web console, which needs Node.js 26 or \
     newer and npm at build time. Install them and build Troupe again without <code>TROUPE_CONSOLE_BUILD=skip</code>, \
     or use a Troupe package or image. The HTTP API and the command line work without it.</p></html>";
 

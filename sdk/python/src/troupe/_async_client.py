@@ -1,12 +1,8 @@
 """The asynchronous client. Its logic is in `_operations`; a test keeps its signatures equal to the sync client's."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from datetime import datetime
-from typing import Generic, Literal, Protocol, cast
-
-from typing_extensions import Self, Unpack
+from typing import Any, Literal, Protocol, Self, Unpack, cast
 
 from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
@@ -68,7 +64,7 @@ class AsyncClient:
 
     def list(
         self, worker: str | None = None, **conditions: Unpack[Filter]
-    ) -> AsyncGenerator[wire.InstanceSummary, None]:
+    ) -> AsyncGenerator[wire.InstanceSummary]:
         """Iterates over the matching instances, fetching pages as needed."""
         return self._transport.iterate(self._operations.instances(worker, conditions))
 
@@ -233,7 +229,7 @@ class AsyncWorker:
 
     def watch(
         self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
-    ) -> AsyncGenerator[T | None, None]:
+    ) -> AsyncGenerator[T | None]:
         """Iterates over the value of a getter or query and its changes. It is `None` while there is no run.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -328,7 +324,7 @@ class AsyncActor(AsyncInstance):
 
     def watch(
         self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
-    ) -> AsyncGenerator[T, None]:
+    ) -> AsyncGenerator[T]:
         """Iterates over the value of a getter or query and its changes. The first is the current value.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -337,7 +333,7 @@ class AsyncActor(AsyncInstance):
         return self._client._transport.iterate(value.watch(result_type, timeout, may_be_absent=False))
 
 
-class AsyncWorkflow(AsyncInstance, Generic[Input, Result]):
+class AsyncWorkflow[Input = Any, Result = Any](AsyncInstance):
     """A handle for the workflow with one key."""
 
     def __init__(self, client: AsyncClient, address: Address, result_type: ResultType[Result]) -> None:
@@ -362,7 +358,7 @@ class AsyncWorkflow(AsyncInstance, Generic[Input, Result]):
 
     def watch(
         self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
-    ) -> AsyncGenerator[T | None, None]:
+    ) -> AsyncGenerator[T | None]:
         """Iterates over the value of a getter or query and its changes. It is `None` before the start.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -386,7 +382,7 @@ class AsyncReactive:
         """Returns the current result. Waits for the first one, and raises `WaitTimeout` if `timeout` expires."""
         return cast(T, await self._transport.run(self._operations.current_value(self._value, result_type, timeout)))
 
-    def watch(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> AsyncGenerator[T, None]:
+    def watch(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> AsyncGenerator[T]:
         """Iterates over the current result and its changes.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -456,7 +452,7 @@ class AsyncRun:
         skip_missing: bool = False,
         result_type: ResultType[T] = None,
         timeout: float | None = None,
-    ) -> AsyncGenerator[Event[T], None]:
+    ) -> AsyncGenerator[Event[T]]:
         """Iterates over the run's output until the run ends, and resumes after lost connections.
 
         `after` is the id of the last event already seen. `timeout` limits the wait for each event.
@@ -465,7 +461,7 @@ class AsyncRun:
         operation = self._operations.output(self._address, after, skip_missing, result_type, timeout)
         return self._transport.iterate(operation)
 
-    async def sse(self, *, after: str | None = None, skip_missing: bool = False) -> AsyncGenerator[bytes, None]:
+    async def sse(self, *, after: str | None = None, skip_missing: bool = False) -> AsyncGenerator[bytes]:
         """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`.
 
         It opens the stream first, so that an error such as `E-gone` is raised while it can still set the status.

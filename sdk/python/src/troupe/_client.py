@@ -1,12 +1,8 @@
 """The synchronous client. Its logic is in `_operations`; a test keeps its signatures equal to the async client's."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping, Sequence
 from datetime import datetime
-from typing import Generic, Literal, Protocol, cast
-
-from typing_extensions import Self, Unpack
+from typing import Any, Literal, Protocol, Self, Unpack, cast
 
 from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
@@ -68,7 +64,7 @@ class Client:
 
     def list(
         self, worker: str | None = None, **conditions: Unpack[Filter]
-    ) -> Generator[wire.InstanceSummary, None, None]:
+    ) -> Generator[wire.InstanceSummary]:
         """Iterates over the matching instances, fetching pages as needed."""
         return self._transport.iterate(self._operations.instances(worker, conditions))
 
@@ -231,7 +227,7 @@ class Worker:
 
     def watch(
         self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
-    ) -> Generator[T | None, None, None]:
+    ) -> Generator[T | None]:
         """Iterates over the value of a getter or query and its changes. It is `None` while there is no run.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -326,7 +322,7 @@ class Actor(Instance):
 
     def watch(
         self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
-    ) -> Generator[T, None, None]:
+    ) -> Generator[T]:
         """Iterates over the value of a getter or query and its changes. The first is the current value.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -335,7 +331,7 @@ class Actor(Instance):
         return self._client._transport.iterate(value.watch(result_type, timeout, may_be_absent=False))
 
 
-class Workflow(Instance, Generic[Input, Result]):
+class Workflow[Input = Any, Result = Any](Instance):
     """A handle for the workflow with one key."""
 
     def __init__(self, client: Client, address: Address, result_type: ResultType[Result]) -> None:
@@ -360,7 +356,7 @@ class Workflow(Instance, Generic[Input, Result]):
 
     def watch(
         self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
-    ) -> Generator[T | None, None, None]:
+    ) -> Generator[T | None]:
         """Iterates over the value of a getter or query and its changes. It is `None` before the start.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -384,7 +380,7 @@ class Reactive:
         """Returns the current result. Waits for the first one, and raises `WaitTimeout` if `timeout` expires."""
         return cast(T, self._transport.run(self._operations.current_value(self._value, result_type, timeout)))
 
-    def watch(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> Generator[T, None, None]:
+    def watch(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> Generator[T]:
         """Iterates over the current result and its changes.
 
         A slow reader skips to the newest value. It outlasts any outage; `timeout` limits the wait for each value.
@@ -454,7 +450,7 @@ class Run:
         skip_missing: bool = False,
         result_type: ResultType[T] = None,
         timeout: float | None = None,
-    ) -> Generator[Event[T], None, None]:
+    ) -> Generator[Event[T]]:
         """Iterates over the run's output until the run ends, and resumes after lost connections.
 
         `after` is the id of the last event already seen. `timeout` limits the wait for each event.
@@ -463,7 +459,7 @@ class Run:
         operation = self._operations.output(self._address, after, skip_missing, result_type, timeout)
         return self._transport.iterate(operation)
 
-    def sse(self, *, after: str | None = None, skip_missing: bool = False) -> Generator[bytes, None, None]:
+    def sse(self, *, after: str | None = None, skip_missing: bool = False) -> Generator[bytes]:
         """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`.
 
         It opens the stream first, so that an error such as `E-gone` is raised while it can still set the status.

@@ -9,15 +9,13 @@ import ssl
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, TypedDict
 from urllib.parse import quote, urlsplit
-
-from typing_extensions import TypedDict
 
 from troupe._errors import InvalidValue, TroupeError
 from troupe._leaders import Leaders
 
-Urls: TypeAlias = str | Sequence[str] | None
+type Urls = str | Sequence[str] | None
 
 CONNECT_SECONDS = 5.0
 _WAIT_SECONDS_MIN = 0.5
@@ -162,7 +160,7 @@ def _tls(urls: list[str], authority: str | os.PathLike[str] | None) -> ssl.SSLCo
         # Loading the system's CAs is slow, and this context is never used.
         return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context = ssl.create_default_context()
-    # Python 3.13 and later would reject CAs without a key usage extension, which the `troupe` command accepts.
+    # Python would reject CAs without a key usage extension, which the `troupe` command accepts.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if authority:
         try:

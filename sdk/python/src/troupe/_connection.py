@@ -108,7 +108,7 @@ class Connection:
             )
         except InvalidStatus as error:
             return response_error(url, error.response.status_code, bytes(error.response.body or b""))
-        except (OSError, EOFError, asyncio.TimeoutError, WebSocketException) as error:
+        except (OSError, EOFError, WebSocketException) as error:
             reason = f"cannot connect to {url}: {str(error) or type(error).__name__}"
             return tls_error(url, error) or Unavailable(reason, code="E-unavailable")
         except TroupeError as error:
@@ -159,7 +159,6 @@ class Connection:
 
 async def _close(socket: ClientConnection) -> None:
     """Closes a socket within a bounded time, even if the node has stopped reading."""
-    # Before Python 3.12, `wait_for` ignores a cancellation that coincides with the result, so a host would not stop.
     closing = asyncio.create_task(socket.close())
     try:
         await asyncio.wait([closing], timeout=1)

@@ -77,7 +77,7 @@ def context() -> Context:
 class Ready:
     """An awaitable that does not wait, and that may be discarded."""
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         yield from ()
 
 

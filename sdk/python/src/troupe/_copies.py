@@ -1,21 +1,18 @@
 """Lets several copies of this package, vendored or reloaded, work together in one process."""
 
 import sys
-from typing import Any, TypeVar, cast
-
-T = TypeVar("T")
-C = TypeVar("C", bound=type)
+from typing import Any, cast
 
 # Not in `sys.modules`, which reloaders purge. A change that makes a shared object incompatible needs another number.
 _registry: dict[str, Any] = vars(sys).setdefault("_troupe_shared_1", {})
 
 
-def share(name: str, value: T) -> T:
+def share[T](name: str, value: T) -> T:
     """Returns the value that the first copy registered under this name."""
     return cast(T, _registry.setdefault(name, value))
 
 
-def shared(kind: C) -> C:
+def shared[C: type](kind: C) -> C:
     """Makes all copies use one class. For exceptions nothing else works, because `except` ignores metaclasses."""
     return share(kind.__name__, kind)
 

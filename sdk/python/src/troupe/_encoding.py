@@ -33,7 +33,7 @@ class _Refusal(Exception):
         self.problem, self.code = problem, code
         self.path: list[object] = []
 
-    def at(self, key: object) -> "_Refusal":
+    def at(self, key: object) -> _Refusal:
         self.path.append(key)
         return self
 

@@ -2,9 +2,7 @@
 
 import asyncio
 import json
-from typing import Any
-
-from typing_extensions import TypedDict
+from typing import Any, TypedDict
 
 from troupe import wire
 from troupe._copies import shared

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Generic, NamedTuple
+from typing import Any, NamedTuple
 
 from troupe._values import T
 
@@ -15,7 +15,7 @@ SSE_HEADERS: Mapping[str, str] = MappingProxyType(
 
 
 @dataclass(frozen=True)
-class Event(Generic[T]):
+class Event[T = Any]:
     """A message that a run sent to its outbox. Pass `id` as `after` to resume behind it."""
 
     id: str

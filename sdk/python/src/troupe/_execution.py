@@ -12,7 +12,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, Protocol, TypeGuard, TypeVar
+from typing import Any, Protocol, TypeGuard
 
 from troupe import _forks, _tracing
 from troupe._context import READY, Context, current
@@ -22,8 +22,6 @@ from troupe._errors import Cancelled, FinalError, InvalidValue, RetryableError
 from troupe._service import Handler, Service
 from troupe._threads import Threads
 from troupe._values import Duration, milliseconds
-
-E = TypeVar("E", bound=BaseException)
 
 logger = logging.getLogger("troupe.host")
 
@@ -52,9 +50,9 @@ class Owner(Protocol):
     is_traced: bool
 
     def send(self, frame: bytes) -> None: ...
-    def send_reliably(self, execution: "Execution", kind: bytes, fields: bytes) -> int: ...
+    def send_reliably(self, execution: Execution, kind: bytes, fields: bytes) -> int: ...
     def forget(self, seq: int) -> None: ...
-    def finished(self, execution: "Execution", ending: tuple[bytes, bytes] | None) -> None: ...
+    def finished(self, execution: Execution, ending: tuple[bytes, bytes] | None) -> None: ...
 
 
 class Stream:
@@ -91,7 +89,7 @@ class _Room:
         self._stream, self._context = stream, context
         stream.unawaited += 1
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         self._stream.unawaited = 0
         while self._stream.bytes >= BUFFER_BYTES and not self._context.cancelled:
             self._stream.room.clear()
@@ -105,7 +103,7 @@ class Execution(Context):
     # Class-level defaults keep the constructor short, because it runs for every request.
     cancelled = False
     is_started = False
-    task: "asyncio.Task[None] | None" = None
+    task: asyncio.Task[None] | None = None
     _is_interruptible = False
     _has_returned = False
     _ending: tuple[bytes, bytes] | None = None
@@ -364,7 +362,7 @@ class Execution(Context):
                 raise Cancelled
 
 
-def _is(error: BaseException, kind: type[E]) -> TypeGuard[E]:
+def _is[E: BaseException](error: BaseException, kind: type[E]) -> TypeGuard[E]:
     return extends(type(error), kind)
 
 

@@ -2,8 +2,7 @@
 
 import asyncio
 import multiprocessing
-
-from typing_extensions import Self, Unpack
+from typing import Self, Unpack
 
 from troupe import _forks
 from troupe._cluster import Cluster, Options, Urls

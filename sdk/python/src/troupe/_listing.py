@@ -4,15 +4,13 @@ import math
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from decimal import Decimal
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal, TypedDict
 from urllib.parse import quote, urlencode
-
-from typing_extensions import TypedDict
 
 from troupe._encoding import encode
 from troupe._errors import InvalidValue
 
-LabelValue: TypeAlias = str | float | bool
+type LabelValue = str | float | bool
 
 
 class LabelRange(TypedDict, total=False):

@@ -4,10 +4,8 @@ import time
 import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime, timezone
-from typing import Any, Literal
-
-from typing_extensions import TypedDict
+from datetime import UTC, datetime
+from typing import Any, Literal, TypedDict
 
 from troupe import wire
 from troupe._cluster import Cluster, segment
@@ -334,7 +332,7 @@ class Operations:
     def user_token(self, body: bytes, timeout: float | None) -> Operation[UserToken]:
         request = Request("POST", "/user-tokens", body=body, requires="token", is_read=True)
         view: wire.UserTokenView = yield from self._fetch(request, timeout)
-        return UserToken(view["token"], datetime.fromtimestamp(view["expires_at_ms"] / 1000, timezone.utc))
+        return UserToken(view["token"], datetime.fromtimestamp(view["expires_at_ms"] / 1000, UTC))
 
     def instances(self, worker: str | None, conditions: Filter) -> Operation[None]:
         query = list_query(worker, conditions)

@@ -65,11 +65,11 @@ class LoopPool:
                     socket.close()
 
 
-def closer(close: Callable[[], Awaitable[None]]) -> AsyncGenerator[None, None]:
+def closer(close: Callable[[], Awaitable[None]]) -> AsyncGenerator[None]:
     """Returns a generator that calls `close` when it is closed or collected, or when the running loop shuts down."""
     process = _forks.process()
 
-    async def wait() -> AsyncGenerator[None, None]:
+    async def wait() -> AsyncGenerator[None]:
         try:
             yield
         finally:
@@ -79,7 +79,7 @@ def closer(close: Callable[[], Awaitable[None]]) -> AsyncGenerator[None, None]:
     return advance(wait())
 
 
-def advance(generator: AsyncGenerator[Any, None]) -> AsyncGenerator[Any, None]:
+def advance(generator: AsyncGenerator[Any]) -> AsyncGenerator[Any]:
     """Runs a generator to its first `yield`, which must precede any `await`."""
     with contextlib.suppress(StopIteration):
         generator.asend(None).send(None)

@@ -4,6 +4,7 @@ import functools
 import inspect
 import re
 import types
+from annotationlib import Format
 from collections.abc import Callable
 from typing import Annotated, Any, TypeVar, Union, get_args, get_origin, get_type_hints, overload
 
@@ -40,7 +41,7 @@ def _is_context(annotation: Any) -> bool:
     origin, arguments = get_origin(annotation), get_args(annotation)
     if origin is Annotated:
         return _is_context(arguments[0])
-    if origin in (Union, types.UnionType):
+    if origin is Union:
         return all(each is type(None) or _is_context(each) for each in arguments)
     return extends(annotation, Context)
 
@@ -68,7 +69,7 @@ class Handler:
             return
         inputs: list[tuple[inspect.Parameter, TypeAdapter[Any] | None]] = []
         self._context = None
-        for parameter in inspect.signature(self.function).parameters.values():
+        for parameter in self._signature().parameters.values():
             try:
                 annotation = self._annotation(parameter)
                 is_rest = parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
@@ -92,13 +93,17 @@ class Handler:
     def parameters(self) -> list[tuple[inspect.Parameter, TypeAdapter[Any] | None]]:
         """Returns the parameters that a message fills, each with its validator if it has a type."""
         self.prepare()
-        declared = inspect.signature(self.function).parameters
+        declared = self._signature().parameters
         return [(declared[name], adapter) for name, adapter in self._inputs]
 
     def result_type(self) -> Any:
         """Returns the return annotation. Raises `NameError` if that is resolvable only for type checkers."""
-        annotation = inspect.signature(self.function).return_annotation
+        annotation = self._signature().return_annotation
         return self._annotation(inspect.Parameter("result", inspect.Parameter.POSITIONAL_ONLY, annotation=annotation))
+
+    def _signature(self) -> inspect.Signature:
+        # An annotation may name a type that is imported only for type checkers.
+        return inspect.signature(self.function, annotation_format=Format.FORWARDREF)
 
     def _annotation(self, parameter: inspect.Parameter) -> Any:
         if parameter.annotation is parameter.empty:
@@ -110,7 +115,8 @@ class Handler:
             return get_type_hints(holder, scope, include_extras=True)["value"]
         except NameError:
             # The name may be imported only for type checkers.
-            match = _CONTEXT_TEXT.fullmatch(str(parameter.annotation).strip("'\""))
+            written = inspect.signature(self.function, annotation_format=Format.STRING).parameters.get(parameter.name)
+            match = written and _CONTEXT_TEXT.fullmatch(written.annotation.strip("'\""))
             if match and (match[1] or parameter.name == "ctx"):
                 return Context
             if parameter.kind in (parameter.KEYWORD_ONLY, parameter.VAR_KEYWORD):

@@ -74,7 +74,7 @@ class Session:
     def is_drained(self) -> bool:
         return not (self._by_key or self._unacknowledged) and (self._is_drain_confirmed or not self._is_connected)
 
-    def abandon(self) -> list["asyncio.Task[None]"]:
+    def abandon(self) -> list[asyncio.Task[None]]:
         """Cancels the remaining handlers, whose requests the node retries. Returns their tasks."""
         executions = [execution for queue in self._by_key.values() for execution in reversed(queue)]
         if count := len(executions) + len(self._endings):

@@ -2,9 +2,7 @@
 
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias, TypeVar
-
-R = TypeVar("R")
+from typing import Any
 
 REQUEST_ID = "Troupe-Request-Id"
 
@@ -56,5 +54,5 @@ class Failure:
     cause: Exception | None = None
 
 
-Step: TypeAlias = Send | Read | Sleep | Emit
-Operation: TypeAlias = Generator[Step, Any, R]
+type Step = Send | Read | Sleep | Emit
+type Operation[R] = Generator[Step, Any, R]

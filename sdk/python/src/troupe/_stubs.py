@@ -2,12 +2,10 @@
 
 import inspect
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar, cast, get_type_hints
-
-H = TypeVar("H")
+from typing import Any, cast, get_type_hints
 
 
-class Handlers(Generic[H]):
+class Handlers[H]:
     """Has an attribute for each handler. Index it for a name that is not a Python identifier."""
 
     def __init__(self, call: Callable[..., Any], submit: Callable[..., Any]) -> None:

@@ -10,9 +10,8 @@ import queue
 import threading
 from collections import deque
 from collections.abc import Callable
-from typing import TypeAlias
 
-Job: TypeAlias = Callable[[], Callable[[], None]]
+type Job = Callable[[], Callable[[], None]]
 """Runs in a thread and never raises. The function that it returns then runs on the event loop."""
 
 

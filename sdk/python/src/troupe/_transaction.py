@@ -19,7 +19,7 @@ from contextlib import (
     contextmanager,
     nullcontext,
 )
-from typing import Any, Literal, TypeAlias, get_args
+from typing import Any, Literal, get_args
 
 from troupe._context import context
 from troupe._encoding import encode
@@ -28,7 +28,7 @@ from troupe._values import Duration, decode, milliseconds
 
 logger = logging.getLogger("troupe.host")
 
-IsolationLevel: TypeAlias = Literal["read committed", "repeatable read", "serializable"]
+type IsolationLevel = Literal["read committed", "repeatable read", "serializable"]
 
 _SETTINGS = ("session_authorization", "role", "search_path")
 _CURRENT_SETTINGS = "ARRAY[" + ", ".join(f"current_setting('{name}')" for name in _SETTINGS) + "]"
@@ -113,7 +113,7 @@ async def async_transaction(
     return result
 
 
-def _once(database: Any, handle: Any, record: "_Record", work: Callable[[Any], object]) -> Any:
+def _once(database: Any, handle: Any, record: _Record, work: Callable[[Any], object]) -> Any:
     if not _is_pool(database) and _is_sqlite(handle):
         row = _claim_in_sqlite(handle, record)
         return _save_in_sqlite(handle, record, work(handle)) if row is None else _stored(row)
@@ -129,7 +129,7 @@ def _once(database: Any, handle: Any, record: "_Record", work: Callable[[Any], o
     raise RuntimeError(_AUTOCOMMIT)
 
 
-async def _once_async(database: Any, handle: Any, record: "_Record", work: Callable[[Any], Awaitable[object]]) -> Any:
+async def _once_async(database: Any, handle: Any, record: _Record, work: Callable[[Any], Awaitable[object]]) -> Any:
     if not _is_pool(database) and await handle.run_sync(_is_sqlite):
         if (row := await handle.run_sync(_claim_in_sqlite, record)) is not None:
             return _stored(row)
@@ -150,8 +150,8 @@ class _Record:
     """The statements for one row of the table. Entering it takes its name, which a failure gives back."""
 
     def __init__(self, name: str, retention: Duration, isolation_level: IsolationLevel | None) -> None:
-        if isolation_level not in (None, *get_args(IsolationLevel)):
-            raise ValueError(f"`isolation_level` must be one of: {', '.join(get_args(IsolationLevel))}")
+        if isolation_level not in (None, *get_args(IsolationLevel.__value__)):
+            raise ValueError(f"`isolation_level` must be one of: {', '.join(get_args(IsolationLevel.__value__))}")
         # Stored keys can have the index of a loop as their name.
         if not isinstance(name, (str, int)) or isinstance(name, bool):
             raise TypeError("`name` must be a string")
@@ -177,7 +177,7 @@ class _Record:
         # The query for the status of the transaction, once that has saved a result in PostgreSQL.
         self.confirmation: str | None = None
 
-    def __enter__(self) -> "_Record":
+    def __enter__(self) -> _Record:
         if self._name in self._used_names:
             raise RuntimeError("each transaction of one handler needs its own `name`")
         self._used_names.add(self._name)

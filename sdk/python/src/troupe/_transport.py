@@ -70,7 +70,7 @@ class Transport:
         finally:
             channel.close()
 
-    def iterate(self, operation: Operation[None]) -> Generator[Any, None, None]:
+    def iterate(self, operation: Operation[None]) -> Generator[Any]:
         channel, result = _Channel(self), None
         try:
             while True:
@@ -178,7 +178,7 @@ class AsyncTransport:
         finally:
             await channel.close()
 
-    def iterate(self, operation: Operation[None]) -> AsyncGenerator[Any, None]:
+    def iterate(self, operation: Operation[None]) -> AsyncGenerator[Any]:
         # A loop closes its generators at shutdown, after which they would appear complete in the next loop. This one
         # therefore belongs to no loop. If it is dropped, the channel's closer ends the response.
         hooks = sys.get_asyncgen_hooks()
@@ -188,7 +188,7 @@ class AsyncTransport:
         finally:
             sys.set_asyncgen_hooks(*hooks)
 
-    async def _iterate(self, operation: Operation[None]) -> AsyncGenerator[Any, None]:
+    async def _iterate(self, operation: Operation[None]) -> AsyncGenerator[Any]:
         yield None
         channel, result = _AsyncChannel(self), None
         try:
@@ -209,7 +209,7 @@ class _AsyncChannel:
     def __init__(self, transport: AsyncTransport) -> None:
         self._transport = transport
         self._pool = transport.pool()
-        self._closer: AsyncGenerator[None, None] | None = None
+        self._closer: AsyncGenerator[None] | None = None
         self._chunks: AsyncIterator[bytes] | None = None
 
     def _is_local(self) -> bool:

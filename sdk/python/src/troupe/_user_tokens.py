@@ -6,9 +6,7 @@ A missing or misspelled part of a grant could allow more than intended, so it is
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, TypeAlias
-
-from typing_extensions import NotRequired, Required, TypedDict
+from typing import Any, NotRequired, Required, TypedDict
 
 from troupe._encoding import encode_exactly
 from troupe._errors import InvalidValue
@@ -45,7 +43,7 @@ class ReactiveGrant(TypedDict):
     more_args: NotRequired[bool]
 
 
-UserGrant: TypeAlias = WorkerGrant | ReactiveGrant
+type UserGrant = WorkerGrant | ReactiveGrant
 
 
 class UserLimits(TypedDict, total=False):

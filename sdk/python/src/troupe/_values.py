@@ -6,11 +6,10 @@ import math
 import re
 from datetime import timedelta
 from fractions import Fraction
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 import pydantic_core
 from pydantic import TypeAdapter, ValidationError
-from typing_extensions import TypeVar
 
 from troupe._encoding import INTEGER_MAX
 from troupe._errors import UnexpectedValue
@@ -19,7 +18,7 @@ T = TypeVar("T", default=Any)
 Input = TypeVar("Input", default=Any)
 Result = TypeVar("Result", default=Any)
 ResultType: TypeAlias = type[T] | TypeAdapter[T] | None
-Duration: TypeAlias = float | timedelta | str
+type Duration = float | timedelta | str
 """Seconds, a `timedelta`, or a string such as `"90m"`, `"1h30m"` or `"2 days"`."""
 
 _UNITS_MS = {

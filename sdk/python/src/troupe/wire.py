@@ -3,9 +3,7 @@
 Names and fields are those of the node's `/openapi.json`, against which a test checks them.
 """
 
-from typing import Any
-
-from typing_extensions import NotRequired, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 
 class StackFrame(TypedDict):

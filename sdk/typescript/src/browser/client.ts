@@ -20,7 +20,7 @@ export interface ConnectOptions {
    * statuses 401 and 403 mean that the user is signed out. Other failures are retried.
    */
   token: TokenSource;
-  /** Default: the global `WebSocket`. Node.js 20 has none, so pass that of the package `ws`. */
+  /** Default: the global `WebSocket`. */
   WebSocket?: SocketConstructor | undefined;
 }
 

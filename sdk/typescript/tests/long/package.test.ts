@@ -41,7 +41,7 @@ function project(t: TestContext): string {
 }
 
 function installAndRun(root: string, source: string): string {
-  const dependencies = { "@troupe/sdk": `file:${source}`, "@types/node": "^20.19.0", typescript: "^5.9.3" };
+  const dependencies = { "@troupe/sdk": `file:${source}`, "@types/node": "^26.6.13", typescript: "^5.9.3" };
   writeFileSync(join(root, "package.json"), JSON.stringify({ type: "module", dependencies }));
   writeFileSync(join(root, "main.ts"), PROGRAM);
   writeFileSync(join(root, "worker.ts"), WORKER);
@@ -94,7 +94,7 @@ test("the packed archive works in CommonJS, in default Jest, and with every modu
   for (const [name, text] of Object.entries({ "package.json": "{}", "a.test.js": JEST, "typed.ts": TYPED, "worker.ts": WORKER })) {
     writeFileSync(join(root, name), text);
   }
-  run(root, "npm", "install", "--no-audit", "--no-fund", archive, "jest@30", "typescript@5.9.3", "@types/node@20");
+  run(root, "npm", "install", "--no-audit", "--no-fund", archive, "jest@30", "typescript@5.9.3", "@types/node@26");
   run(root, "node_modules/.bin/jest");
   for (const [module, resolution] of [["CommonJS", "node10"], ["Node16", "node16"], ["ES2022", "bundler"]]) {
     const options = `--noEmit --strict --skipLibCheck --target ES2022 --types node --module ${module} --moduleResolution ${resolution}`;

@@ -6,11 +6,10 @@ import os
 import threading
 import time
 from collections.abc import AsyncIterator, Coroutine, Sequence
-from datetime import datetime, timedelta, timezone
-from typing import Any, Literal
+from datetime import UTC, datetime, timedelta
+from typing import Any, Literal, Self
 
 import httpx
-from typing_extensions import Self
 
 from troupe._async_client import AsyncClient
 from troupe._client import Client
@@ -127,7 +126,7 @@ class Environment:
         return self._node.logs()
 
     @contextlib.asynccontextmanager
-    async def aio(self) -> AsyncIterator["AsyncEnvironment"]:
+    async def aio(self) -> AsyncIterator[AsyncEnvironment]:
         """Returns a view of this environment for async tests, whose client and services use the running loop."""
         async with contextlib.AsyncExitStack() as cleanup:
             client = await cleanup.enter_async_context(AsyncClient(self.url, **_OPTIONS))
@@ -153,7 +152,7 @@ class Environment:
         response = self.client._transport.pool().http.request(method, url, json=change, timeout=httpx.Timeout(None))
         if response.status_code != 200:
             raise response_error(self.url, response.status_code, response.content)
-        return datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=response.json()["now_ms"])
+        return datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=response.json()["now_ms"])
 
 
 class AsyncEnvironment:

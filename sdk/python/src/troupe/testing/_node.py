@@ -10,11 +10,10 @@ import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TypeAlias
 
 from troupe._errors import TroupeError
 
-StrPath: TypeAlias = str | os.PathLike[str]
+type StrPath = str | os.PathLike[str]
 
 _START_SECONDS = 120
 # A watchdog shares the node's process group, and kills the group when its standard input closes. That happens however
@@ -60,7 +59,7 @@ class Node:
             self.kill()
             raise
 
-    def _await_ready(self, process: "subprocess.Popen[bytes]", events: Path) -> str:
+    def _await_ready(self, process: subprocess.Popen[bytes], events: Path) -> str:
         deadline = time.monotonic() + _START_SECONDS
         while process.poll() is None and time.monotonic() < deadline:
             for event in map(json.loads, events.read_bytes().split(b"\n")[:-1]):

@@ -7,9 +7,7 @@ import inspect
 import time
 from collections.abc import Awaitable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
-
-from typing_extensions import Self
+from typing import Any, Self
 
 from troupe._context import READY, Context, current
 from troupe._encoding import encode

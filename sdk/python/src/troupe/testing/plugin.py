@@ -37,7 +37,7 @@ def troupe_env(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any]:
     """Adds the node's log to the report of a failed test."""
     report = (yield).get_result()
     if report.when == "call" and report.failed and _ENVIRONMENT in item.stash:
