@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use server::access::text_file;
 use server::config::expand_home;
-use tokio_rustls::rustls::crypto::ring;
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
 
 /// The environment variable equivalent to `--authority`.
@@ -72,6 +71,6 @@ pub(crate) fn tls_config(
     let certificates = Arc::new(own.chain(system).collect());
     builder
         .root_certs(RootCerts::Specific(certificates))
-        .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
+        .unversioned_rustls_crypto_provider(transport_direct::crypto_provider())
         .build()
 }

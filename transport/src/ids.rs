@@ -118,24 +118,32 @@ macro_rules! number_id {
 
 hex_id!(
     /// The id of a cluster. Generated when the cluster is initialized; a restored cluster gets a new one.
-    ClusterId, 16, "a cluster id"
+    ClusterId,
+    16,
+    "a cluster id"
 );
 hex_id!(
     /// The id of a run: one execution of an instance, from its start to its end.
-    RunId, 16, "a run id"
+    RunId,
+    16,
+    "a run id"
 );
 hex_id!(
     /// The id of a message. All messages of a story (a first message and everything it causes) share the first six
     /// bytes, so a prefix scan finds them; see `docs/decisions/0001-message-ids.md`.
-    MessageId, 16, "a message id"
+    MessageId,
+    16,
+    "a message id"
 );
 number_id!(
     /// The number of a shard, starting at 0. The system raft group is not a shard and has no such id.
-    ShardId, "a shard id"
+    ShardId,
+    "a shard id"
 );
 number_id!(
     /// The generation number of a shard or node. Incremented by a restore, split, forced recovery or restart.
-    Incarnation, "an incarnation"
+    Incarnation,
+    "an incarnation"
 );
 
 /// The id of a node. Generated once and stored in its data directory. Formatted as 16 hexadecimal digits.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use tokio_rustls::rustls::crypto::ring;
 use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig, parse_pem};
 
 /// The PEM texts that a client uses besides the root certificates of this machine.
@@ -47,7 +46,7 @@ pub(crate) fn https_agent(
     let tls = TlsConfig::builder()
         .root_certs(RootCerts::Specific(Arc::new(roots)))
         .client_cert(identity)
-        .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()));
+        .unversioned_rustls_crypto_provider(transport_direct::crypto_provider());
     let config = ureq::Agent::config_builder()
         .tls_config(tls.build())
         .proxy(None)

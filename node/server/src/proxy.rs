@@ -51,7 +51,7 @@ impl Proxies {
             url.unwrap_or_default()
         };
         let matcher = Matcher::builder().http(url(&http)).https(url(&https));
-        let matcher = matcher.no(exceptions.join(",")).build();
+        let matcher = matcher.no(exceptions.join(",")).build_lossy();
         Proxies(Arc::new(Settings {
             // The matcher would apply `*` to host names only, and not to IP addresses.
             matcher: (!exceptions.contains(&"*")).then_some(matcher),

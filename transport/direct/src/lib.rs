@@ -28,4 +28,4 @@ mod tls;
 pub use bus::DirectBus;
 pub use lane::LaneKind;
 pub use node::{Direct, DirectOptions, StartError};
-pub use tls::TlsFiles;
+pub use tls::{TlsFiles, crypto_provider};

@@ -22,7 +22,7 @@ use crate::handshake::{self, Token};
 use crate::lane::LaneKind;
 use crate::socket;
 use files::Certificates;
-pub use files::TlsFiles;
+pub use files::{TlsFiles, crypto_provider};
 
 #[derive(Clone, Default)]
 pub(crate) enum Tls {

@@ -30,6 +30,7 @@ pub(crate) fn config(
     authority: &Path,
     client: Option<&(PathBuf, PathBuf)>,
 ) -> Result<ClientConfig, Error> {
+    #[expect(deprecated, reason = "the NATS client is built with ring")]
     let files = Arc::new(Files {
         authority: authority.to_owned(),
         client: client.cloned(),

@@ -6,7 +6,6 @@ use std::sync::{Arc, OnceLock};
 use anyhow::Context;
 use hyper::header::HeaderValue;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -57,8 +56,7 @@ fn connector(directory: &Path) -> anyhow::Result<TlsConnector> {
     for certificate in CertificateDer::pem_file_iter(&trusted)? {
         roots.add(certificate?)?;
     }
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()?
+    let config = ClientConfig::builder()
         .with_root_certificates(roots)
         .with_no_client_auth();
     Ok(TlsConnector::from(Arc::new(config)))

@@ -230,7 +230,7 @@ impl Gateway {
         let wall_ms = self.groups.wall_ms();
         let ticked = self
             .clock
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |packed| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |packed| {
                 Some(HybridTime::from_packed(packed).tick(wall_ms).packed())
             });
         let before = ticked.unwrap_or_else(|packed| packed);

@@ -14,7 +14,6 @@ use parking_lot::{Mutex, RwLock};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -251,7 +250,7 @@ fn accept(files: &Files) -> anyhow::Result<ActiveConfig> {
     let chain =
         CertificateDer::pem_slice_iter(&files.certificate).collect::<Result<Vec<_>, _>>()?;
     let key = PrivateKeyDer::from_pem_slice(&files.key)?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = transport_direct::crypto_provider();
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?;
     let verifier = match &files.authority {
@@ -320,7 +319,7 @@ mod tests {
             let tls = TlsConfig::builder()
                 .root_certs(RootCerts::new_with_certs(&[authority]))
                 .client_cert(client)
-                .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
+                .unversioned_rustls_crypto_provider(transport_direct::crypto_provider())
                 .build();
             let config = ureq::Agent::config_builder().tls_config(tls);
             let agent: ureq::Agent = config.http_status_as_error(false).build().into();

@@ -21,7 +21,6 @@ use hyper_util::rt::TokioIo;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tower_service::Service;
@@ -79,7 +78,7 @@ impl Tls {
 
 /// Returns a connector for HTTP/1.1, and one that also offers HTTP/2.
 fn connector(roots: RootCertStore) -> Result<[TlsConnector; 2], String> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = ClientConfig::builder_with_provider(transport_direct::crypto_provider());
     let builder = builder
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -134,7 +134,7 @@ fn configure(content: Content) -> Result<Current, String> {
         roots.add(root.clone()).map_err(|error| error.to_string())?;
     }
     let roots = Arc::new(roots);
-    let provider = Arc::new(ring::default_provider());
+    let provider = crypto_provider();
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()
@@ -157,4 +157,14 @@ fn configure(content: Content) -> Result<Current, String> {
         is_revoked: watch::Sender::new(false),
         content: Arc::new(content),
     })
+}
+
+/// Returns the cryptography for TLS connections.
+#[must_use]
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but its alternative is a large C library"
+)]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
 }

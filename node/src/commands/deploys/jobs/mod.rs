@@ -99,8 +99,8 @@ pub(in crate::commands) fn complete_batch(
     request: &StartBatch,
 ) -> anyhow::Result<BatchView> {
     let batch = await_end(client, start_batch(client, request)?)?;
-    exit_code_of(&batch)?;
-    Ok(batch)
+    // The caller reports the outcomes of the instances.
+    exit_code_of(&batch).map(|_| batch)
 }
 
 fn start_batch(client: &Client, request: &StartBatch) -> anyhow::Result<BatchView> {
