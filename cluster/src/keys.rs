@@ -140,7 +140,7 @@ const DEAD_LETTER_COUNTS: [u8; 2] = [META, b'X'];
 const STARTED_TIMES: [u8; 2] = [META, b't'];
 
 /// The end of a group's range, stored with its first shard once the group has split.
-pub(crate) const GROUP_END: [u8; 1] = [b'0'];
+pub(crate) const GROUP_END: [u8; 1] = *b"0";
 
 pub(crate) const SYSTEM_MEMBER: u8 = b'A';
 pub(crate) const SYSTEM_SHARD: u8 = b'B';

@@ -119,15 +119,12 @@ def share_dependencies_with_clippy() -> None:
     """Copies the build scripts, their outputs and the macros, which would otherwise take half of Clippy's time."""
     if (TARGET / "clippy").exists():
         return
-    # Cargo writes a fingerprint last, so a build that is running cannot leave one here without its files.
-    for part in (".fingerprint", "build", "deps"):
-        for source in (TARGET / "debug" / part).iterdir():
-            if "troupe" not in source.name and (source.is_dir() or source.suffix in (".d", ".so", ".rlib", ".rmeta")):
-                copy = TARGET / "clippy/debug" / part / source.name
-                copy.parent.mkdir(parents=True, exist_ok=True)
-                # The running build may have removed a temporary file.
-                with contextlib.suppress(OSError):
-                    (shutil.copytree if source.is_dir() else shutil.copy2)(source, copy)
+    # The dependencies are complete once the binary is built.
+    for package in (TARGET / "debug/build").iterdir():
+        if "troupe" not in package.name:
+            # A running build may have removed a temporary file.
+            with contextlib.suppress(OSError):
+                shutil.copytree(package, TARGET / "clippy/debug/build" / package.name)
 
 
 def prepare(context: Context) -> None:

@@ -36,7 +36,6 @@ pub fn rounds(count: u64) -> impl Iterator<Item = u64> {
 }
 
 /// Returns the seeds of a simulation: only `TROUPE_TEST_SEED`, or exactly `TROUPE_SIMULATION_SEEDS`, or else [`seeds`].
-#[must_use]
 pub fn simulation_seeds(count: u64) -> Box<dyn Iterator<Item = u64> + Send> {
     if let Some(seed) = setting("TROUPE_TEST_SEED") {
         return Box::new(std::iter::once(seed));

@@ -199,7 +199,7 @@ impl<'de> Deserialize<'de> for NodeId {
 pub(crate) fn write_hex<'d>(bytes: &[u8], digits: &'d mut [u8]) -> &'d str {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     assert_eq!(digits.len(), bytes.len() * 2, "two digits for every byte");
-    for (pair, byte) in digits.chunks_exact_mut(2).zip(bytes) {
+    for (pair, byte) in digits.as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
         pair[0] = DIGITS[usize::from(byte >> 4)];
         pair[1] = DIGITS[usize::from(byte & 15)];
     }
@@ -224,7 +224,7 @@ pub(crate) fn read_hex(text: &str, bytes: &mut [u8], kind: &'static str) -> Resu
             found,
         });
     }
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
+    for (byte, pair) in bytes.iter_mut().zip(digits.as_chunks::<2>().0) {
         let high = hex_digit(pair[0]).ok_or(IdError::Digit { kind })?;
         let low = hex_digit(pair[1]).ok_or(IdError::Digit { kind })?;
         *byte = high << 4 | low;

@@ -50,8 +50,8 @@ impl Key {
         let front_bytes = bytes.len().min(FRONT);
         padded[..front_bytes].copy_from_slice(&bytes[..front_bytes]);
         let mut front = [0; WORDS];
-        for (word, chunk) in front.iter_mut().zip(padded.chunks_exact(8)) {
-            *word = u64::from_be_bytes(chunk.try_into().expect("chunks of eight bytes"));
+        for (word, chunk) in front.iter_mut().zip(padded.as_chunks().0) {
+            *word = u64::from_be_bytes(*chunk);
         }
         Key {
             front,

@@ -298,7 +298,7 @@ fn child_splits_until_it_is_killed() {
         return;
     };
     let stores = open(&directory.join("state"));
-    for round in flushed(&directory, 0) as u32 + 1.. {
+    for round in flushed(&directory, 0) as u32 + 1..=u32::MAX {
         write_and_split(&stores, round);
         std::fs::write(directory.join("new-note"), round.to_string()).unwrap();
         std::fs::rename(directory.join("new-note"), directory.join("flushed-0")).unwrap();

@@ -19,7 +19,6 @@ mod resume;
 mod services;
 
 /// Runs a command. The exit code is 0 on success, 1 on failure and 2 for invalid usage.
-#[must_use]
 pub fn run(arguments: &Arguments) -> ExitCode {
     let result = dispatch(&arguments.command);
     let is_read = server::telemetry::flush_logs();

@@ -73,7 +73,7 @@ pub(super) async fn open(
         step(&mut client, number).await?;
     }
     Ok(async move {
-        for number in FIRST_ORDERS + 1.. {
+        for number in FIRST_ORDERS + 1..=u64::MAX {
             tokio::time::sleep(ORDER_EVERY).await;
             // The user may pause, undeploy or change any worker, so a rejected message is expected.
             if let Err(error) = step(&mut client, number).await {

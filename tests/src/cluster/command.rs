@@ -29,12 +29,12 @@ fn find() -> PathBuf {
         );
         return path;
     }
-    // A test binary is TARGET/PROFILE/deps/NAME.
+    // A test binary is TARGET/PROFILE/build/PACKAGE/HASH/out/NAME.
     let test = std::env::current_exe().unwrap();
     let profile = test
-        .parent()
-        .and_then(Path::parent)
-        .expect("a test binary is in PROFILE/deps");
+        .ancestors()
+        .find(|directory| directory.join(".cargo-lock").exists())
+        .expect("a test binary is below the directory of its profile");
     let binary = profile.join("troupe");
     if !binary.is_file() {
         build(profile);

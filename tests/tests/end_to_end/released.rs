@@ -48,7 +48,9 @@ fn compare(http: &HttpClient, format: &Path) {
 fn await_index(http: &HttpClient) {
     let listed = |order: &str| {
         let page = http.get(&format!("/v1/instances?limit=1000&order={order}"));
-        Some(page.body["instances"].as_array()?.len()).filter(|_| page.body["indexing"].is_null())
+        page.body["indexing"]
+            .is_null()
+            .then_some(page.body["instances"].as_array()?.len())
     };
     until("the instances to be indexed", TIMEOUT, || {
         listed("newest").filter(|count| *count > 0 && Some(*count) == listed("address"))

@@ -311,11 +311,8 @@ fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Valu
 fn seeded(seed: &[u8; 32]) -> [u64; 4] {
     let hash = blake3::keyed_hash(seed, b"troupe chance 1");
     let mut state = [0; 4];
-    for (word, bytes) in state.iter_mut().zip(hash.as_bytes().chunks_exact(8)) {
-        *word = bytes
-            .iter()
-            .rev()
-            .fold(0, |word, byte| word << 8 | u64::from(*byte));
+    for (word, bytes) in state.iter_mut().zip(hash.as_bytes().as_chunks().0) {
+        *word = u64::from_le_bytes(*bytes);
     }
     state
 }

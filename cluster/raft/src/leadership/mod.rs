@@ -227,7 +227,7 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
 /// Proposes `Continue`, which runs the queued work of all shards, whenever `more` is notified. Concurrent notifications
 /// coalesce.
 async fn continue_queued_work(parts: Arc<DriverParts>, more: Arc<Notify>) {
-    for round in 0_usize.. {
+    for round in 0..=usize::MAX {
         more.notified().await;
         // A long turn can use up the budget, so each shard goes first in turn.
         let mut shards = parts.extent.shards();

@@ -40,7 +40,7 @@ fn examples_of(pages: &[PathBuf], program_of: fn(&Case) -> Option<Program>) -> V
             let messages = messages.into_iter().map(|message| message.body).collect();
             assert!(case.flags().len() < 10);
             examples.push(Example {
-                title: case.title.clone(),
+                title: case.title,
                 program,
                 messages,
             });

@@ -123,7 +123,7 @@ impl Instance {
         let is_current = |(bytes, _): &(usize, usize)| bytes.abs_diff(run_bytes) <= bytes / 4;
         // A measurement visits the whole run, so it is repeated only after the size has changed much.
         self.measured = self.measured.filter(is_current).or_else(|| {
-            let view = Some(self.view()).filter(|_| run_bytes >= MEASURED_BYTES_MIN)?;
+            let view = (run_bytes >= MEASURED_BYTES_MIN).then(|| self.view())?;
             Some((run_bytes, view.memory_bytes(run_bytes, WEIGHT_OF_RUN_BYTE)?))
         });
         let run_weight = match self.measured {

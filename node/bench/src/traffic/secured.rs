@@ -56,7 +56,8 @@ fn connector(directory: &Path) -> anyhow::Result<TlsConnector> {
     for certificate in CertificateDer::pem_file_iter(&trusted)? {
         roots.add(certificate?)?;
     }
-    let config = ClientConfig::builder()
+    let config = ClientConfig::builder_with_provider(transport_direct::crypto_provider())
+        .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
     Ok(TlsConnector::from(Arc::new(config)))

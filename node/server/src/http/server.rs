@@ -209,7 +209,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         own.has_body
             .store(!request.body().is_end_stream(), Ordering::Relaxed);
         let is_read = request.method() == hyper::Method::GET;
-        let responses = Some(responses).filter(|_| !ResponseCounts::is_probe(request.uri().path()));
+        let responses = (!ResponseCounts::is_probe(request.uri().path())).then_some(responses);
         let id = request.headers().get(&REQUEST_ID);
         let id = id.filter(|id| id.len() <= REQUEST_ID_BYTES_MAX).cloned();
         let rejection = if own.admit(&request) {

@@ -249,8 +249,7 @@ impl<'a> Compiler<'a> {
         let name = self
             .is_standard()
             .then(|| self.key(&self.symbol_name(symbol)));
-        for at in owner + 1..=innermost {
-            let open = &mut self.open[at];
+        for open in self.open.iter_mut().take(innermost + 1).skip(owner + 1) {
             let captures = &mut open.function.captures;
             let capture = *open.captured.entry(symbol).or_insert_with(|| {
                 captures.push(source);

@@ -72,7 +72,7 @@ fn edges(workers: &[Worker<'_>], from: usize) -> Vec<Edge> {
             CommandKind::Spawn(spawn) if spawn.end.as_ref()?.timeout.is_none() => {
                 // Spawning creates a new instance, so the parent does not depend on a busy daemon of the same name.
                 let child = spawn.worker.0 as usize;
-                Some(child).filter(|_| workers.get(child).is_some_and(|child| !is_serial(child)))?
+                (!is_serial(workers.get(child)?)).then_some(child)?
             }
             _ => return None,
         };

@@ -347,10 +347,12 @@ impl<'a> Reader<'a> {
         }
         let pairs = self
             .take((count >> 1).checked_mul(2).ok_or(DecodeError::Truncated)?)?
-            .chunks_exact(2);
+            .as_chunks()
+            .0;
         Ok(Text::from_units(
             &pairs
-                .map(|pair| u16::from_le_bytes([pair[0], pair[1]]))
+                .iter()
+                .map(|pair| u16::from_le_bytes(*pair))
                 .collect::<Vec<_>>(),
         ))
     }

@@ -207,8 +207,9 @@ fn list<'m>(machine: &'m Machine<'_>, record: HeapId, name: &str) -> Vec<&'m Slo
 
 fn has_reset(machine: &Machine<'_>, record: HeapId, target: HeapId, key: &Slot) -> bool {
     let resets = list(machine, record, RESET);
-    resets
-        .chunks_exact(2)
+    let (pairs, _) = resets.as_chunks::<2>();
+    pairs
+        .iter()
         .any(|it| it[0].reference() == Some(target) && it[1] == key)
 }
 

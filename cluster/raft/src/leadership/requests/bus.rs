@@ -110,7 +110,7 @@ impl Attempt<'_> {
                 .await
             {
                 Ok(()) => (self.await_response().await, None),
-                Err(PublishError::Permanent(error)) => return Ok(failed(error)),
+                Err(PublishError::Permanent(error)) => return Ok(failed(*error)),
                 Err(PublishError::Transient(reason)) => (WaitResult::NoSubscribers, Some(reason)),
             };
             if matches!(wait_result, WaitResult::NoSubscribers) {

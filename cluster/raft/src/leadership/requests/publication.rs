@@ -11,7 +11,7 @@ use super::{DriverParts, replies};
 /// The reason why a request was not published.
 pub(super) enum PublishError {
     /// The request can never be sent.
-    Permanent(ServiceError),
+    Permanent(Box<ServiceError>),
     /// The bus is temporarily unavailable.
     Transient(String),
 }
@@ -23,10 +23,10 @@ pub(super) async fn publish(
 ) -> Result<(), PublishError> {
     let never = |code: &str, message: String| {
         let details = vm::Data::object_from([("sent", vm::Data::Boolean(false))]);
-        PublishError::Permanent(ServiceError {
+        PublishError::Permanent(Box::new(ServiceError {
             details: details.ok().map(cluster::Body::from_data),
             ..ServiceError::new(code, message, false)
-        })
+        }))
     };
     let payload =
         replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;

@@ -66,7 +66,7 @@ impl Content {
 
 fn common_prefix(one: &[u8], other: &[u8]) -> usize {
     const STEP: usize = 256;
-    let steps = one.chunks_exact(STEP).zip(other.chunks_exact(STEP));
+    let steps = std::iter::zip(one.as_chunks::<STEP>().0, other.as_chunks::<STEP>().0);
     let equal = steps.take_while(|(one, other)| one == other).count() * STEP;
     let rest = one[equal..].iter().zip(&other[equal..]);
     equal + rest.take_while(|(one, other)| one == other).count()

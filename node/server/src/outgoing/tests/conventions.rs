@@ -29,7 +29,7 @@ async fn raw_server(per_connection: usize, tunnel: Option<SocketAddr>) -> (Socke
     let (address, received) = (listener.local_addr().unwrap(), Received::default());
     let heads = Arc::clone(&received);
     tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..=usize::MAX {
             let (mut stream, heads) = (listener.accept().await.unwrap().0, Arc::clone(&heads));
             tokio::spawn(async move {
                 for answered in 0.. {

@@ -112,7 +112,7 @@ fn locations(machine: &Machine<'_>, record: Option<HeapId>, name: &str) -> BTree
         .iter()
         .flat_map(|it| machine.node(*it).slots.iter())
         .collect();
-    let pairs = slots.chunks_exact(2);
+    let pairs = slots.as_chunks::<2>().0.iter();
     pairs
         .filter_map(|it| Some((it[0].reference()?.index(), it[1].clone())))
         .collect()
