@@ -5,6 +5,7 @@
 
 pub(crate) mod erasures;
 pub(crate) mod index;
+mod labels;
 mod reading;
 
 use bytes::Bytes;
@@ -21,8 +22,9 @@ use crate::message::ProgramId;
 use crate::record::{DisplayStatus, HistoryRecord, LAST_UNRECORDED_SEMANTICS, StepDetails};
 use crate::store::VALUE_BYTES_MAX;
 
+pub(crate) use labels::{decode_labels, encode_labels};
 pub use reading::QueryError;
-pub(crate) use reading::{corrupt, decode, number_of, step};
+pub(crate) use reading::{decode, number_of, step};
 
 /// The first byte of the raft adapter's own keys (applied id, membership), committed atomically with the state.
 pub const ADAPTER_PREFIX: u8 = 0;

@@ -4,7 +4,7 @@
 //   tests/platform/run.mjs BINARY [WORD…]     the words select samples by their paths
 //
 // A sample is a file AREA/NAME.js that exports `work(pause)`. `pause()` ends the worker's turn and reloads its heap.
-// A sample whose result Node.js 20 cannot provide also exports `expected`, and one that reads `process.env` exports
+// A sample whose result Node.js cannot provide also exports `expected`, and one that reads `process.env` exports
 // the `variables` of its manifest.
 
 import { deepStrictEqual } from "node:assert";

@@ -16,7 +16,7 @@ pub(crate) fn step(
 }
 
 /// Names the record that could not be decoded.
-pub(crate) fn corrupt(key: &[u8], error: &DecodeError) -> QueryError {
+pub(super) fn corrupt(key: &[u8], error: &DecodeError) -> QueryError {
     QueryError::Corrupt {
         key: key.to_vec(),
         reason: error.to_string(),

@@ -68,8 +68,8 @@ pub(crate) fn labels_of_slot(
 ) -> Result<LabelsRecord, QueryError> {
     let key = keys::labels(slot);
     let bytes = reader.get(&key)?;
-    let record = bytes.map(|bytes| LabelsRecord::decode(&bytes)).transpose();
-    Ok(record
-        .map_err(|error| keys::corrupt(&key, &error))?
-        .unwrap_or_default())
+    bytes.map_or_else(
+        || Ok(LabelsRecord::default()),
+        |bytes| keys::decode_labels(&key, &bytes),
+    )
 }

@@ -2,12 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use transport::{DecodeError, codec};
 use vm::Labels;
-
-use crate::keys::{decode_record, encode_record};
 
 /// The labels of an instance after its last turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,8 +12,8 @@ pub struct LabelsRecord {
     pub labels: Labels,
     /// The error because of which some or all labels are missing.
     pub error: Option<String>,
-    /// The names of the labels that are strings, although they read like numbers. If there are any, they follow the
-    /// other fields in the store. Before semantics version 8, such a label counted as a number.
+    /// The names of the labels that are strings, although they read like numbers. Only the store has them.
+    /// Before semantics version 8, such a label counted as a number.
     #[serde(skip)]
     pub numeric_strings: BTreeSet<String>,
 }
@@ -27,21 +23,5 @@ impl LabelsRecord {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.labels.is_empty() && self.error.is_none()
-    }
-
-    pub(crate) fn encode(&self) -> Bytes {
-        if self.numeric_strings.is_empty() {
-            encode_record(self)
-        } else {
-            encode_record(&(self, &self.numeric_strings))
-        }
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<LabelsRecord, DecodeError> {
-        let (mut record, rest) = codec::decode_first::<LabelsRecord>(bytes, usize::MAX)?;
-        if !rest.is_empty() {
-            record.numeric_strings = decode_record(rest)?;
-        }
-        Ok(record)
     }
 }

@@ -6,6 +6,7 @@ const OPTIONS = [
   { dateStyle: "full", timeStyle: "long", timeZone: "america/new_york" },
   { dateStyle: "short", timeStyle: "short", hourCycle: "h23", timeZone: "Asia/Kolkata" },
   { weekday: "short", month: "long", day: "numeric", hour: "numeric", minute: "2-digit", hour12: true },
+  { hour: "numeric", minute: "2-digit", hour12: false },
   { era: "short", year: "2-digit", month: "2-digit", day: "2-digit", timeZoneName: "long", timeZone: "Europe/Dublin" },
   { minute: "2-digit", second: "2-digit", fractionalSecondDigits: 2, numberingSystem: "deva" },
   { hour: "numeric", minute: "numeric", dayPeriod: "long", timeZoneName: "longOffset", timeZone: "Australia/Adelaide" },

@@ -34,7 +34,11 @@ export async function work(pause) {
       locale.hourCycle,
       locale.numeric,
     ],
-    regions: [new Intl.Locale("he").weekInfo, new Intl.Locale("he").textInfo, `${new Intl.Locale("aaa").maximize()}`],
+    regions: [
+      new Intl.Locale("he").getWeekInfo().weekend,
+      new Intl.Locale("he").getTextInfo(),
+      `${new Intl.Locale("aaa").maximize()}`,
+    ],
     canonical: Intl.getCanonicalLocales(["EN-us", "iw-DD", "sh", "de-u-kn-true-co-phonebk", "en-US", locale]),
     values: [
       Intl.supportedValuesOf("unit"),

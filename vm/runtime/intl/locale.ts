@@ -168,7 +168,7 @@ class Locale {
     return weekInfo(this.#tag);
   }
 
-  // Node.js 20 has accessors in place of those methods.
+  // Packages still read these accessors, which the methods have replaced.
   get calendars(): string[] {
     return preferred(this.#tag, "ca");
   }

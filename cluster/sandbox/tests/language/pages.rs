@@ -169,7 +169,6 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("W0038", "covered by the compiler's tests of portability"),
     ("W0039", "covered by the compiler's tests of portability"),
     ("W0040", "covered by the compiler's tests of portability"),
-    ("W0041", "covered by the compiler's tests of portability"),
     ("W0043", "covered by the compiler's tests of portability"),
     (
         "W0052",

@@ -84,7 +84,7 @@ impl Records {
             }
         }
         let key = keys::labels(instance.slot);
-        let bytes = now.encode();
+        let bytes = keys::encode_labels(now);
         self.meta.link(keys::LABELS, &bytes);
         if now.is_empty() {
             self.store.delete(&key);

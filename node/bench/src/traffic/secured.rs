@@ -56,7 +56,9 @@ fn connector(directory: &Path) -> anyhow::Result<TlsConnector> {
     for certificate in CertificateDer::pem_file_iter(&trusted)? {
         roots.add(certificate?)?;
     }
-    let config = ClientConfig::builder_with_provider(transport_direct::crypto_provider())
+    #[expect(deprecated, reason = "nodes also use ring")]
+    let provider = tokio_rustls::rustls::crypto::ring::default_provider();
+    let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();

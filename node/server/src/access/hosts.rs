@@ -81,6 +81,10 @@ fn is_private(address: IpAddr) -> bool {
 pub struct AllowList(Vec<Rule>);
 
 impl AllowList {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Parses host patterns.
     ///
     /// # Errors

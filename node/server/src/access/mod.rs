@@ -190,10 +190,12 @@ impl Access {
             .filter(|text| !text.is_empty())
     }
 
+    /// Hides the secrets that serve only for comparisons, because callers send them.
     fn hide_secrets(&self) {
         let rules = self.rules();
-        let names = rules.policies().flat_map(|policy| policy.secrets.keys());
-        for value in names.filter_map(|name| self.secret(name)) {
+        let secrets = rules.policies().flat_map(|policy| &policy.secrets);
+        let compared = secrets.filter(|(_, rule)| rule.hosts.is_empty() && !rule.hmac);
+        for value in compared.filter_map(|(name, _)| self.secret(name)) {
             crate::known_secrets::hide_private(&value);
         }
     }

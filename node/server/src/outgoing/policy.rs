@@ -69,9 +69,6 @@ impl EgressPolicy {
 
     /// Replaces the secrets of `troupe dev`. A secret that `access.toml` names takes precedence.
     pub fn set_development_secrets(&self, secrets: DevelopmentSecrets) {
-        for value in secrets.values.values() {
-            crate::known_secrets::hide_private(value);
-        }
         *self.development.write() = secrets;
     }
 

@@ -38,6 +38,9 @@ pub(super) fn answer(
         let own = STANDARD.encode(digest::digest(&digest::SHA256, secret.text.as_bytes()));
         // The hashes of BLAKE3 are compared in constant time.
         let is_equal = blake3::hash(own.as_bytes()) == blake3::hash(data.as_bytes());
+        if is_equal {
+            crate::known_secrets::hide_private(&secret.text);
+        }
         return Ok(respond(is_equal.to_string()));
     }
     let algorithm = match hash {

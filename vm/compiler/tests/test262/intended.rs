@@ -28,7 +28,7 @@ const REASONS: &[Reason] = &[
         &["/top-level-await/"],
     ),
     (
-        "`Intl` lacks what its page in the manual lists, and follows Node.js 20 where that differs from the standard",
+        "`Intl` lacks what its page in the manual lists, and follows Node.js where that differs from the standard",
         &["intl402/"],
     ),
     (

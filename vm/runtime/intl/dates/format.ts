@@ -135,16 +135,20 @@ function fieldText(
   return localDigits(`${number}`.padStart(length, "0"), settings.numbering);
 }
 
+/** Like V8, this replaces the narrow space before "AM", which breaks code that parses the text. */
+function widened(text: string): string {
+  return text.replaceAll("\u202f", " ");
+}
+
 export function dateParts(settings: DateSettings, local: LocalTime, pattern: Pattern): Part[] {
   const data = DATES.get(settings.owner)!;
   return pattern.map(token =>
     token[0] === "'"
-      ? { type: "literal", value: token.slice(1) }
-      : { type: PART_TYPES[FIELD_OF[token[0]]], value: fieldText(settings, data, local, token, pattern) },
+      ? { type: "literal", value: widened(token.slice(1)) }
+      : { type: PART_TYPES[FIELD_OF[token[0]]], value: widened(fieldText(settings, data, local, token, pattern)) },
   );
 }
 
-/** Like V8, this replaces the narrow space before "AM", which breaks code that parses the text. */
 export function dateText(settings: DateSettings, time: number): string {
   const data = DATES.get(settings.owner)!;
   const local = localTime(settings, time);
@@ -152,5 +156,5 @@ export function dateText(settings: DateSettings, time: number): string {
   for (const token of settings.pattern) {
     text += token[0] === "'" ? token.slice(1) : fieldText(settings, data, local, token, settings.pattern);
   }
-  return text.replaceAll("\u202f", " ");
+  return widened(text);
 }

@@ -96,11 +96,10 @@ function stylePattern(data: DateLocale, settings: DateSettings): Pattern {
   );
 }
 
-/** Node.js 20 keeps the first hour of the locale's cycle, so that `hour12: false` shows midnight as 24 in `en-US`. */
-function cycleFor(hour12: boolean, usual: HourCycle): HourCycle {
-  const startsAtZero = usual === "h11" || usual === "h23";
-  if (hour12) return startsAtZero ? "h11" : "h12";
-  return startsAtZero ? "h23" : "h24";
+/** Only Japan counts twelve hours from zero. */
+function cycleFor(hour12: boolean, locale: string): HourCycle {
+  if (!hour12) return "h23";
+  return locale.endsWith("-JP") ? "h11" : "h12";
 }
 
 export function dateSettings(locales: unknown, input: unknown, required: Fields, defaults: Fields): DateSettings {
@@ -124,7 +123,7 @@ export function dateSettings(locales: unknown, input: unknown, required: Fields,
   const cycle =
     hour12 === undefined
       ? ((keyword(match, "hc", cycleOption, isHourCycle) as HourCycle | undefined) ?? data.hourCycle)
-      : cycleFor(hour12, data.hourCycle);
+      : cycleFor(hour12, match.base);
   const numbering = numberingOf(match, numberingOption) ?? data.numbering;
   const zoneOption = text(options, "timeZone");
   const zone = zoneOption === undefined ? UTC : findZone(zoneOption);
