@@ -67,7 +67,10 @@ fn a_label_is_sorted_by_its_type_and_found_by_its_text() {
     );
     let codes = ["01067", "10115", "9000"];
     let listed = |options: &str| {
-        let page = shop.troupe(&format!("list Shop -o json {options}")).json();
+        let page = shop
+            .troupe(&format!("list Shop -o json {options}"))
+            .expect_code(0)
+            .json();
         let instances = page["instances"].as_array().unwrap().iter();
         Vec::from_iter(instances.map(|it| it["key"].as_str().unwrap().to_owned()))
     };
