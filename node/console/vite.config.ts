@@ -8,6 +8,9 @@ import { defineConfig, type Plugin } from "vite";
 const NODE = new URL(process.env.TROUPE_URL ?? "http://127.0.0.1:7070").origin;
 const MODULES = resolve(import.meta.dirname, "node_modules");
 const INTER = join(MODULES, "@fontsource-variable/inter");
+/** The modules that most screens with a list share. */
+const LIST_PARTS =
+  /DataTable|ActionMenu|IndexingNotice|SegmentedControl|useInfiniteQuery|filters.(filter|controls|TimeFilter)/;
 
 const read = (file: string): string => readFileSync(file, "utf8");
 const captures = (text: string, pattern: RegExp): string[] => Array.from(text.matchAll(pattern), (match) => match[1]);
@@ -115,7 +118,14 @@ export default defineConfig({
       // Libraries mark their modules with "use client", which means nothing without server rendering.
       onwarn: (warning, warn) => (warning.code === "MODULE_LEVEL_DIRECTIVE" ? undefined : warn(warning)),
       // One file compresses better than the many that shared modules would otherwise be split into.
-      output: { codeSplitting: { groups: [{ name: "shell", tags: ["$initial"] }] } },
+      output: {
+        codeSplitting: {
+          groups: [
+            { name: "shell", tags: ["$initial"], priority: 1 },
+            { name: "lists", test: LIST_PARTS },
+          ],
+        },
+      },
     },
   },
   server: {

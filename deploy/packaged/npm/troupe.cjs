@@ -17,4 +17,5 @@ function binary() {
 
 const [path, words] = [binary(), process.argv.slice(2)];
 // The binary replaces this process, and so receives every signal.
+if (!process.execve) throw new Error("troupe needs Node.js 26 or newer");
 process.execve(path, [path, ...words], process.env);

@@ -43,7 +43,8 @@ pub(crate) fn hide(values: &[String]) {
 
 /// Hides the value of a secret for which scripts have a placeholder. It can still reach them as a caller's token.
 pub(crate) fn hide_private(value: &str) {
-    if !is_ordinary_text(value) {
+    // A shorter one may be part of unrelated results, which hiding would change.
+    if value.len() >= 2 * PART_BYTES_MIN {
         hide(&[value.to_owned()]);
     }
 }

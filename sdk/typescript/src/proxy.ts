@@ -48,7 +48,6 @@ function matches(url: URL, pattern: string): boolean {
 export interface ProxyOptions {
   agent: Agent;
   secureContext: tls.SecureContext | undefined;
-  checkServerIdentity(host: string, certificate: tls.PeerCertificate): Error | undefined;
 }
 
 /** Connections through proxies. */
@@ -64,15 +63,11 @@ export class Proxies {
 
   /** Returns the options of a request to `url`. With `tunnel`, it uses CONNECT. */
   async options(url: URL, proxy: URL, tunnel: boolean): Promise<ProxyOptions> {
-    const key = `${tunnel} ${proxy.href}`;
-    const agent = this.#agents.get(key) ?? this.#createAgent(proxy, tunnel);
+    const host = hostOf(url);
+    const key = `${tunnel} ${proxy.href} ${host}`;
+    const agent = this.#agents.get(key) ?? this.#createAgent(proxy, tunnel, host);
     this.#agents.set(key, agent);
-    return {
-      agent: await agent,
-      secureContext: this.#secureContext,
-      // In a tunnel to an IP address, Node.js would compare the certificate with the name of the proxy.
-      checkServerIdentity: (_, certificate) => tls.checkServerIdentity(hostOf(url), certificate),
-    };
+    return { agent: await agent, secureContext: this.#secureContext };
   }
 
   /** Closes all connections, including those that wait for the proxy's response. */
@@ -81,9 +76,13 @@ export class Proxies {
   }
 
   /** The packages are CommonJS, so a static import would break ES module bundles that need no proxy. */
-  async #createAgent(proxy: URL, tunnel: boolean): Promise<Agent> {
+  async #createAgent(proxy: URL, tunnel: boolean, host: string): Promise<Agent> {
     const options = { keepAlive: true, secureContext: this.#secureContext, signal: this.#closing.signal };
-    if (tunnel) return new (await import("https-proxy-agent")).HttpsProxyAgent(proxy, options);
-    return new (await import("http-proxy-agent")).HttpProxyAgent(proxy, options);
+    if (!tunnel) return new (await import("http-proxy-agent")).HttpProxyAgent(proxy, options);
+    const agent = new (await import("https-proxy-agent")).HttpsProxyAgent(proxy, options);
+    // In a tunnel to an IP address, Node.js would compare the certificate with the name of the proxy. It reuses a
+    // connection only if this check belongs to the agent, and not to the request.
+    agent.options.checkServerIdentity = (_, certificate) => tls.checkServerIdentity(host, certificate);
+    return agent;
   }
 }

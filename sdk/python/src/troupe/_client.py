@@ -9,7 +9,7 @@ from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
 from troupe._listing import Filter
 from troupe._operations import Address, Decision, Delivery, EraseOptions, Operations
-from troupe._stubs import H, Handlers, Stub
+from troupe._stubs import Handlers, Stub
 from troupe._transport import Transport
 from troupe._user_tokens import UserGrant, UserLimits, UserToken, encode_request
 from troupe._values import Duration, Input, Result, ResultType, T, adapter_for
@@ -145,7 +145,7 @@ class Worker:
         """The methods of an actor or workflow: `handlers.deposit(5)`. Keyword arguments are the options of `call`."""
         return Handlers(self.call, self.submit)
 
-    def stub(self, interface: Callable[..., H]) -> H:
+    def stub[H](self, interface: Callable[..., H]) -> H:
         """Returns the handlers with the types of a protocol class, whose return annotations validate the replies."""
         return cast(H, Stub(interface, self.call))
 
@@ -279,7 +279,7 @@ class Instance:
         """Calls methods: `remote.deposit(5)` returns the result, and `remote.deposit.submit(5)` a handle for it."""
         return self._worker.handlers
 
-    def stub(self, interface: Callable[..., H]) -> H:
+    def stub[H](self, interface: Callable[..., H]) -> H:
         """Returns the methods with the types of a protocol class, whose return annotations validate the results."""
         return self._worker.stub(interface)
 

@@ -13,7 +13,7 @@ from troupe import _forks
 from troupe._cluster import CONNECT_SECONDS, Cluster
 from troupe._errors import InvalidValue
 from troupe._pools import LoopPool, Pool, advance, closer, inherited
-from troupe._steps import REQUEST_ID, Emit, Failure, Operation, R, Read, Response, Send, Sleep, Step
+from troupe._steps import REQUEST_ID, Emit, Failure, Operation, Read, Response, Send, Sleep, Step
 
 _BEFORE_SENDING = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError)
 _NETWORK_ERRORS = (httpx.RequestError, ssl.SSLError)
@@ -60,7 +60,7 @@ class Transport:
             pool.is_closed = True
             pool.http.close()
 
-    def run(self, operation: Operation[R]) -> R:
+    def run[R](self, operation: Operation[R]) -> R:
         channel, result = _Channel(self), None
         try:
             while True:
@@ -168,7 +168,7 @@ class AsyncTransport:
             pool.is_closed = True
             await pool.closer.aclose()
 
-    async def run(self, operation: Operation[R]) -> R:
+    async def run[R](self, operation: Operation[R]) -> R:
         channel, result = _AsyncChannel(self), None
         try:
             while True:
