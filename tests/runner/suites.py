@@ -119,12 +119,14 @@ def share_dependencies_with_clippy() -> None:
     """Copies the build scripts, their outputs and the macros, which would otherwise take half of Clippy's time."""
     if (TARGET / "clippy").exists():
         return
-    # The dependencies are complete once the binary is built.
-    for package in (TARGET / "debug/build").iterdir():
-        if "troupe" not in package.name:
-            # A running build may have removed a temporary file.
-            with contextlib.suppress(OSError):
-                shutil.copytree(package, TARGET / "clippy/debug/build" / package.name)
+    # Cargo writes a fingerprint last, and it is copied first, so a running build leaves none here without its files.
+    for pattern in ("fingerprint", "out", "run"):
+        for source in (TARGET / "debug").glob(f"build/*/*/{pattern}"):
+            part = source.relative_to(TARGET / "debug")
+            if "troupe" not in part.parts[1]:
+                # The running build may have removed a temporary file.
+                with contextlib.suppress(OSError):
+                    shutil.copytree(source, TARGET / "clippy/debug" / part)
 
 
 def prepare(context: Context) -> None:

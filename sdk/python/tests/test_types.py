@@ -8,6 +8,7 @@ import subprocess
 import sys
 import types
 import typing
+from annotationlib import Format
 
 import httpx
 import pytest
@@ -68,7 +69,7 @@ def test_both_clients_have_the_same_methods(name):
     def methods(kind):
         public = inspect.getmembers(kind, inspect.isfunction)
         return {
-            name: (re.sub(r"Async|, None", "", str(inspect.signature(method))), method.__doc__)
+            name: (str(inspect.signature(method, annotation_format=Format.STRING)).replace("Async", ""), method.__doc__)
             for name, method in public
             if name == "__init__" or not name.startswith("_")
         }
