@@ -55,7 +55,7 @@ impl Shop {
     /// Deploys and starts the first orders, before any fault.
     pub(crate) fn open(&self, world: &mut World) {
         let [(first, _), (fix, names)] = orders::programs();
-        let installation = vec![install(first.clone())];
+        let installation = vec![install(first.clone()), install(fix.clone())];
         let commands = vec![
             SystemCommand::InstallProgram { program: first },
             SystemCommand::InstallProgram { program: fix },
@@ -66,7 +66,7 @@ impl Shop {
             }),
         ];
         world.propose_until_done(|_| commands.clone());
-        // As in a real deploy, every shard has the program before the first order can call into it.
+        // As in a real deploy, every shard has the programs before the first order can call into it.
         let shards = (0..SHARDS).map(ShardId);
         let installations = shards.clone().map(|shard| (shard, installation.clone()));
         let deploys = shards.map(|shard| (shard, orders::deploy(&self.operator, shard, install)));

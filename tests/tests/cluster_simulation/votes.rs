@@ -54,7 +54,9 @@ impl Votes {
 
     /// Checks and records writes that the disk has reported as flushed.
     pub(crate) fn flushed(&self, changes: &[Change]) {
-        for (group, vote) in changes {
+        // Recovery writes the last batch again, so only a batch's last change of each group is new for certain.
+        let last = BTreeMap::from_iter(changes.iter().copied());
+        for (group, vote) in &last {
             let Some(vote) = *vote else {
                 self.0.lock().unwrap().remove(group);
                 continue;
