@@ -4,6 +4,7 @@
 //! verifies the server's certificate against the host of its address.
 
 mod files;
+mod provider;
 
 use std::io;
 use std::pin::Pin;
@@ -22,7 +23,8 @@ use crate::handshake::{self, Token};
 use crate::lane::LaneKind;
 use crate::socket;
 use files::Certificates;
-pub use files::{TlsFiles, crypto_provider};
+pub use files::TlsFiles;
+pub use provider::crypto_provider;
 
 #[derive(Clone, Default)]
 pub(crate) enum Tls {

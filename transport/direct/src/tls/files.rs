@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use super::provider::crypto_provider;
 
 /// How often the files are read.
 const RELOAD_EVERY: Duration = Duration::from_secs(2);
@@ -157,14 +158,4 @@ fn configure(content: Content) -> Result<Current, String> {
         is_revoked: watch::Sender::new(false),
         content: Arc::new(content),
     })
-}
-
-/// Returns the cryptography for TLS connections.
-#[must_use]
-#[expect(
-    deprecated,
-    reason = "ring has no post-quantum key exchange, but its alternative is a large C library"
-)]
-pub fn crypto_provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
 }
