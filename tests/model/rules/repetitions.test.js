@@ -2,7 +2,7 @@
 
 import { serve } from "../mocks.js";
 import { SILENT, effects, paths, run } from "../runs.js";
-import { Batches, Fallback, Loop, Mailing, Renewal, Throttled } from "./repetitions.js";
+import { Batches, Fallback, Loop, Mailing, Throttled } from "./repetitions.js";
 
 test.each(["bareRead", "racedRead", "racedWrite", "innerStep"])("a loop stops before it charges again after a timeout: %s", async form => {
   const { worker, requests } = await run(Loop, form, [200, SILENT], "1m");
@@ -12,23 +12,6 @@ test.each(["bareRead", "racedRead", "racedWrite", "innerStep"])("a loop stops be
 test("a function stops before it replaces a write that has lost a race", async () => {
   const { worker, requests } = await run(Fallback, undefined, [SILENT], "1m");
   expect([worker.error.code, paths(requests)]).toEqual(["E0364", ["slow"]]);
-});
-
-const CHANGES = ["taken", "takenPrivately", "hash", "query", "iterator", "packageFunction", "packageObject", "queueOfClients", "moduleData"];
-
-test.each(CHANGES)("a function does not run again after this change: %s", async form => {
-  const { worker } = await run(Renewal, form, [503, 401]);
-  expect(worker.error.message).toContain("repeat its change at rules/repetitions.js");
-});
-
-test.each(["packageLater", "objectLater"])("a function does not run again after a package's late change: %s", async form => {
-  const { worker } = await run(Renewal, form, [503, 401]);
-  expect(worker.error.message).toContain("repeat its change at a package's code");
-});
-
-test.each(["bookkeeping", "cache"])("a function runs again although a package has changed its own data: %s", async form => {
-  const { worker } = await run(Renewal, form, [503, 401]);
-  expect(worker.status).toBe("completed");
 });
 
 test.each([

@@ -55,10 +55,14 @@ interface Scheduler {
   (operation: "unhandledErrors"): unknown[];
   /** Returns whether a function of the script's own code is on the stack. */
   (operation: "isInOwnCode"): boolean;
-  /** Returns the location of a change that a package has made to the script's older data during a try of `body`. */
-  (operation: "packageChange", current: object, body: unknown): string | undefined;
   /** Returns whether such a function in a scope awaits a promise that is younger than `marker`. */
   (operation: "hasOwnWaitSince", marker: object, scope: Scope | undefined): boolean;
+  /** Sets `changedAt` if a try of `body` shares data with other code that one of them has changed since it began. */
+  (operation: "checkChanges", current: object, body: unknown): void;
+  /** Keeps the changes that libraries have made in a try. If there are any, sets `libraryChangeAt` and `changedAt`. */
+  (operation: "closeUndoLog", current: object): void;
+  /** Undoes them instead, and returns whether there were any. */
+  (operation: "applyUndoLog", current: object): boolean;
   /** Returns whether an error of the running async call is certain to reject a promise, or else the result of the run. */
   (operation: "isUncaught", until: unknown): boolean;
   /** Returns whether the running method or child was called with the option `hasUndos`, or by one that was. */

@@ -209,3 +209,28 @@ fn a_retry_emits_nothing_twice() {
     let output = query::output(shop.sandbox.state(), &address("Till/emitting"), 0, 10);
     assert_eq!(output.unwrap().unwrap().items.len(), 1);
 }
+
+#[test]
+fn a_retry_reports_the_changes_that_a_package_has_made_again() {
+    let script = r#"
+        import { actor, service, step } from "troupe";
+        import { settings, track } from "analytics";
+        const pay = name => service("Bank").pay(name);
+        export const Till = actor(class {
+          async inStep() { await step("first", () => pay(track("first"))).then(() => pay("last")); }
+          async outside() { await pay(track("last")); }
+          async cached() { await step("first", () => pay(settings().name)).then(() => pay("last")); }
+        });"#;
+    let package = r#"
+        const events = [];
+        let cache;
+        export const track = event => events.push(event) && event;
+        export const settings = () => (cache ??= { name: "first" });"#;
+    let mut shop = Shop::with_package(script, "analytics", package);
+    for (method, is_reported) in [("inStep", true), ("outside", true), ("cached", false)] {
+        shop.fail(method);
+        assert_eq!(shop.fix_and_retry(), "last", "{method}");
+        let notes = shop.notes(&format!("Till/{method}"));
+        assert_eq!(notes.contains("a library's change"), is_reported, "{method}: {notes}");
+    }
+}

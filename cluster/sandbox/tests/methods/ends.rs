@@ -107,16 +107,7 @@ fn the_batch_of_a_package_is_sent_or_reported() {
           later(kind, () => void service("Bank").pay("batch"), seconds * 1000);
         });"#;
     let package = "export const later = (kind, flush, delay) => (kind === 'once' ? setTimeout(flush, delay) : setInterval(flush, delay));";
-    let manifest = r#"{ "name": "batch", "type": "module" }"#;
-    let files = [
-        ("shop.js", script),
-        ("node_modules/batch/package.json", manifest),
-        ("node_modules/batch/index.js", package),
-    ];
-    let files = files.map(|(name, text)| (name.to_owned(), text.to_owned()));
-    let files = std::collections::BTreeMap::from(files);
-    let compiled = compiler::compile_files("shop.js", &files, &BuildLimits::default());
-    let mut shop = Shop::of(&compiled.unwrap().program);
+    let mut shop = Shop::with_package(script, "batch", package);
     for (at, (input, performed)) in [
         ("once 10", "batch"),
         ("every 10", "batch"),

@@ -80,6 +80,17 @@ impl Shop {
         Shop::of(&program)
     }
 
+    fn with_package(script: &str, name: &str, package: &str) -> Shop {
+        let manifest = json!({ "name": name, "type": "module" }).to_string();
+        let files = std::collections::BTreeMap::from([
+            ("shop.js".to_owned(), script.to_owned()),
+            (format!("node_modules/{name}/package.json"), manifest),
+            (format!("node_modules/{name}/index.js"), package.to_owned()),
+        ]);
+        let compiled = compiler::compile_files("shop.js", &files, &BuildLimits::default());
+        Shop::of(&compiled.unwrap().program)
+    }
+
     fn of(program: &vm::Program) -> Shop {
         let mut sandbox = Sandbox::empty(Settings::default(), Bank::default()).unwrap();
         let names = Vec::from_iter(program.workers().map(|worker| worker.name.as_str()));

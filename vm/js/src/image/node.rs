@@ -153,6 +153,10 @@ impl Flags {
     pub const DELETES: Flags = Flags(1 << 14);
     /// The promise was pending when a `Promise.race` or `Promise.any` of it settled.
     pub const LOST_RACE: Flags = Flags(1 << 15);
+    /// A try of a step has modified the data, which is younger than that try, after other code has had a chance to run.
+    pub const WRITTEN_BY_TRY: Flags = Flags::LOST_RACE;
+    /// Other code has modified the data while an older try had an undo log.
+    pub const WRITTEN_BESIDE_LOG: Flags = Flags::TIMED_OUT;
 }
 
 /// The contents of a node that are not values.
@@ -380,11 +384,12 @@ impl HeapNode {
     }
 
     /// Returns whether the node is a stream, or one of its readers, writers or controllers.
-    pub(crate) fn is_part_of_stream(&self) -> bool {
+    pub fn is_part_of_stream(&self) -> bool {
         self.class == Class::Object && self.word != 0 && !self.slots.is_empty()
     }
 
-    pub(super) fn is_weak(&self) -> bool {
+    /// Returns whether the node is a `WeakMap` or a `WeakSet`.
+    pub fn is_weak(&self) -> bool {
         matches!(self.class, Class::WeakMap | Class::WeakSet)
     }
 

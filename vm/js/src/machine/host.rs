@@ -8,6 +8,7 @@ use crate::data::value::{HeapId, HostRef, Value};
 use crate::data::{Address, Data, Symbolic};
 use crate::error::Trap;
 use crate::machine::Machine;
+use crate::machine::standard::Interest;
 use crate::semantics;
 use crate::semantics::Semantics;
 use crate::stored::messages::revised;
@@ -147,11 +148,16 @@ pub trait Host<'p> {
         None
     }
 
-    /// Notifies the host that a node older than the current scope is about to be modified. Returns whether to notify it
-    /// of further such writes in that scope.
-    fn note_write(&self, _: &mut Machine<'p>, _: HeapId) -> bool {
-        false
+    /// Returns which writes of the current scope matter, or `None` while the host itself is writing.
+    fn interest(&self, _: &Machine<'p>) -> Option<Interest> {
+        Some(Interest::default())
     }
+
+    /// Notifies the host that a node older than [`Interest::boundary`] is about to be modified.
+    fn note_write(&self, _: &mut Machine<'p>, _: HeapId) {}
+
+    /// Notifies the host that code outside [`Interest::logging_try`] is about to modify a node.
+    fn note_outside_write(&self, _: &mut Machine<'p>, _: HeapId) {}
 
     /// Returns the time of the input in milliseconds since 1970. Fails at the build stage.
     fn now_ms(&self) -> Result<f64, Trap>;

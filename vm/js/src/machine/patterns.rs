@@ -31,7 +31,7 @@ impl<'p> Machine<'p> {
                 self.spend_on_copy(steps);
             }
             self.state.protects_modules = true;
-            self.state.watched_below = u32::MAX;
+            self.state.watch.below = u32::MAX;
         }
         if !self.last_indices.is_empty() {
             self.last_indices.clear();

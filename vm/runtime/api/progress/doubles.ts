@@ -44,6 +44,11 @@ export function watchIfRepeated({ retry }: MethodProgress, { state, earlierState
   if (retry && state === earlierState) watchChanges(retry);
 }
 
+/** A library's own state can be neither undone so late nor told from a cache that a deploy has emptied, so it stops nothing. */
+export function reportLibraryChange(label: string, at: string): void {
+  scheduler("report", "ambiguous", label, `the retry of a dead letter may have repeated a library's change at ${at}`);
+}
+
 /** Ends such a part. */
 export function findDoubles(progress: MethodProgress): void {
   const { record, retry } = progress;
@@ -54,7 +59,9 @@ export function findDoubles(progress: MethodProgress): void {
   // The failure may have preceded the code that follows the last entry.
   const hasRunBefore = ([original, field]: Change): boolean =>
     originals.indexOf(original) < repeatedOriginals || field === undefined || (record.lateFields?.includes(field) ?? true);
-  const doubles = scheduler("compareOriginals", originals).filter(it => hasRunBefore(it) && isHarmful(progress, it));
+  const changes = scheduler("compareOriginals", originals).filter(it => hasRunBefore(it) && isHarmful(progress, it));
+  const doubles = changes.filter(([, field, , place]) => field !== undefined || place !== undefined);
+  if (doubles.length < changes.length) reportLibraryChange(retry!.label, "a package's code");
   retry!.hasUnknownChanges ||= originals.length > ORIGINALS_MAX;
   if (doubles.length > 0 || retry!.hasUnknownChanges) retry!.doubles = [...(retry!.doubles ?? []), ...doubles];
 }

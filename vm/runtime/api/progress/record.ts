@@ -41,6 +41,7 @@ export function beginEntry({ record, retry, hasFailed }: MethodProgress, id: str
   const since = earlier?.hasEffect ? earlier.since : Date.now();
   const entry: Entry = { label, state: "open", hasEffect: true, start: ++record.positions, end: Infinity, since, bytes: 0 };
   if (retry && earlier && earlier.start <= retry.earlierEnd && !earlier.isCause) entry.earlierState = earlier.state;
+  if (earlier?.hasLibraryChange) entry.hasLibraryChange = true;
   record.bytes += earlier ? -earlier.bytes : BYTES_PER_ENTRY + id.length + label.length;
   record.entries.set(id, entry);
   return entry;

@@ -61,6 +61,8 @@ export interface Entry {
   earlierState?: Entry["state"];
   /** Its change, if it is a step without an effect. */
   change?: StepWrites["change"];
+  /** Whether a library has kept a change from some execution of it. */
+  hasLibraryChange?: boolean;
   /** Whether it is a step inside another. */
   isInner?: boolean;
   /** Whether it is a step that has fetched an access token. */

@@ -6,10 +6,11 @@ import { KEY_LIFETIME, option } from "../options.ts";
 import type { Step } from "../records.ts";
 import { mayHaveActed } from "../retries/effects.ts";
 import { newJournal } from "../retries/journal.ts";
+import type { StepWrites } from "../retries/records.ts";
 import { progressOf } from "../retries/storage.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
 import { changesSince, differencesFor, endRepetition, restoreChanges, surroundingsOf } from "./changes.ts";
-import { askAboutDoubles, findDoubles, watchIfRepeated } from "./doubles.ts";
+import { askAboutDoubles, findDoubles, reportLibraryChange, watchIfRepeated } from "./doubles.ts";
 import { beginEntry, endEntry, keepData, noteError } from "./record.ts";
 import type { Changes, Entry, MethodProgress, Retry } from "./records.ts";
 import { PASSED_OVER, askToRepeat, earlierEntry, isPassedOver, isReversed, mayBeReversed, precedesWrite, reach, replacedBy } from "./retries.ts";
@@ -112,6 +113,13 @@ function takeChanges(progress: MethodProgress, step: Step): Changes | undefined 
   return repetition.changes;
 }
 
+/** A cache is filled only once, so a library that changes something in each execution has probably counted or queued it twice. */
+function noteLibraryChange({ retry }: MethodProgress, entry: Entry, writes: StepWrites): void {
+  if (retry && entry.hasLibraryChange) reportLibraryChange(entry.label, writes.libraryChangeAt!);
+  entry.hasLibraryChange = true;
+  writes.libraryChangeAt = undefined;
+}
+
 /** Records that a step has ended or was undone. A keyed step has a record of its own, and counts only as a write. */
 export function recordStep(progress: MethodProgress, step: Step): void {
   const entry = progress.record.entries.get(step.id);
@@ -126,6 +134,7 @@ export function recordStep(progress: MethodProgress, step: Step): void {
   const isLogin = step.hasToken === true && journal?.requests.length === 1;
   endEntry(progress, entry, isCompleted ? "completed" : "failed", !isLogin && mayHaveActed(step));
   if (step.hasToken) entry.hasToken = true;
+  if (step.writes?.libraryChangeAt) noteLibraryChange(progress, entry, step.writes);
   if (!entry.hasEffect && step.writes?.change) entry.change = step.writes.change;
   if (!step.caller.step && !step.wasCompleted) watchIfRepeated(progress, entry);
   const changes = takeChanges(progress, step);

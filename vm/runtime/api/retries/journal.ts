@@ -1,6 +1,6 @@
 // Adds requests and inner steps to the journal of a step, and prepares it for another try.
 
-import { isForToken } from "../contents.ts";
+import { isForToken, withText } from "../contents.ts";
 import { labelOf, resumes } from "../operator.ts";
 import { inherited } from "../options.ts";
 import type { Message, Outgoing, Step, Task } from "../records.ts";
@@ -46,7 +46,11 @@ export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | unde
   noteNewWrite(request, outgoing);
   if (current.givenUp !== null && givenUpIn(current)?.some(it => !it.isRead && isMissed(it))) request.isOptional = true;
   if (current.replay) adoptDraws(current);
-  if (outgoing.type === "http" && isForToken(outgoing)) request.isForToken = true;
+  if (outgoing.type === "http" && isForToken(outgoing)) {
+    request.isForToken = true;
+    // A receiver that rotates refresh tokens revokes them all if it gets an old one again.
+    if (withText(outgoing).text.includes("refresh_token")) current.needsLibraryChanges = true;
+  }
   const doubtSince = step.caller.step ? inherited(step, it => it.doubtSince) : step.doubtSince;
   if (doubtSince !== undefined && (logged || !step.options.rerun)) assumeSent(request, doubtSince);
   return request;

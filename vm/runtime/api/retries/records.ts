@@ -76,6 +76,8 @@ export interface StepWrites {
   hasChangedLocals?: true;
   /** The location of its first change to older data that must not be repeated, and whether its last request is a write. */
   change?: { at: string; precedesWrite: boolean };
+  /** The location of the first change that a library has made and kept. */
+  libraryChangeAt?: string;
   /** The properties that it has assigned, and for each whether it has computed the value from the earlier one. */
   keys: Record<string, boolean>;
 }
@@ -95,6 +97,13 @@ export interface Try {
   changedAt?: string | null;
   /** The location of its last assignment of a literal to older data. The VM sets it. */
   assignedAt?: string;
+  /** Set by the VM while it can undo the changes of libraries, and the location of the first one that it cannot undo. */
+  undoLog?: object;
+  libraryChangeAt?: string;
+  /** Whether the previous try's were undone. */
+  followsUndo?: boolean;
+  /** Whether new credentials may depend on them: on a refresh token that it has replaced, or on a rejected token that it has dropped. */
+  needsLibraryChanges?: boolean;
   writes?: StepWrites;
   /** Ends the wait for the function. */
   end?: (ending: Ending) => void;

@@ -14,7 +14,7 @@ import { hold, release } from "./clock.ts";
 import { isRejected, mayHaveExpired, noteRejection, renewCredentials } from "./credentials.ts";
 import { mayHaveActed } from "./effects.ts";
 import { addDeclarations, declarationOfHost, keyLifetimeOf, needsConsent, undeclaredHostOf } from "./hosts.ts";
-import { describeFailure, describeRequest, quote } from "./identity.ts";
+import { describeFailure, describeRequest, identityOf, quote } from "./identity.ts";
 import { remove } from "./journal.ts";
 import { cutOff, deliver, endTry, tryOf } from "./listeners.ts";
 import { QUEUE_ADVICE } from "./matching.ts";
@@ -72,7 +72,10 @@ function reactionTo(listener: Listener, request: Request, attempt: Open, isResum
   const { failure, status } = outcomeOf(request)!;
   // The operator may have corrected a secret or a setting.
   if (failure === "bug" && isResumed) return "resend";
-  if (current && isRejected(request)) noteRejection(current.journal, request);
+  if (current && isRejected(request)) {
+    if (current.followsUndo && current.journal.rejected?.has(identityOf(request).credentials)) current.needsLibraryChanges = true;
+    noteRejection(current.journal, request);
+  }
   // A client may renew its token after 401 or 403, but would take 400 for a refusal.
   if (current && mayHaveExpired(current, request)) return status !== 400 ? "deliver" : current.changedAt ? "suspend" : "rerun";
   if (failure === "refusal") return "deliver";
@@ -102,10 +105,20 @@ async function awaitDecision(listener: Listener, request: Request, decided: Prom
 
 function noteDecision({ current }: Listener, request: Request, decision: Decision | Declaration | undefined): void {
   if (current) current.journal.failures = 0;
-  // Only the function can make new credentials, and the operator has allowed it to repeat its changes for that.
-  if (current && decision?.action === "resend" && isRejected(request)) current.changedAt = undefined;
   if (decision?.action === "declare") addDeclarations(decision.hosts);
   else if (decision) applyDecision(request, decision);
+}
+
+/** Suspends the run for a failure. `problem` names the function's changes if only it can make new credentials. */
+async function askAboutFailure({ current }: Listener, request: Request, problem: string): Promise<Decision | undefined> {
+  const decision = await suspend(request.step, "E0361", `has failed ${countText(Math.max(request.failures, 1))}: ${problem}`);
+  if (current && decision?.action === "resend" && isRejected(request)) current.changedAt = undefined;
+  return decision;
+}
+
+/** Describes a rejection after which a function must not simply run again. */
+export function describeExpiry(request: Request, changedAt: string): string {
+  return `${describeFailure(request)}; a resume sends it again, and \`--resend\` lets the function make new credentials and repeat its change at ${changedAt}`;
 }
 
 /** Unlike `requireDecision`, this returns after any resume, because a deploy may have removed the obstacle. */
@@ -189,8 +202,7 @@ function afterWithdrawal(listener: Listener, request: Request, attempt: Open, pr
   if (problem === "") return awaitBackoff(listener, request, attempt.startedAt);
   // `pursue` requests the operator's decision.
   if (obstacleTo(request)) return undefined;
-  const decided = suspend(request.step, "E0361", `has failed ${countText(Math.max(request.failures, 1))}: ${problem}`);
-  return awaitDecision(listener, request, decided, attempt.startedAt);
+  return awaitDecision(listener, request, askAboutFailure(listener, request, problem), attempt.startedAt);
 }
 
 runtime.replyWithdrawn = function replyWithdrawn({ request }: Attempt, problem: string): void {
@@ -228,8 +240,8 @@ function afterAttempt(listener: Listener, request: Request, attempt: Open, isRes
     case "back off":
       return awaitBackoff(listener, request, attempt.startedAt);
     case "suspend": {
-      const problem = `has failed ${countText(Math.max(request.failures, 1))}: ${describeFailure(request)}`;
-      return awaitDecision(listener, request, suspend(request.step, "E0361", problem), attempt.startedAt);
+      const problem = current?.changedAt && isRejected(request) ? describeExpiry(request, current.changedAt) : describeFailure(request);
+      return awaitDecision(listener, request, askAboutFailure(listener, request, problem), attempt.startedAt);
     }
     case "rerun":
       endTry(current!, "restart", describeFailure(request));

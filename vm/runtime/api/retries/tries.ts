@@ -10,6 +10,7 @@ import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { undoing } from "./cancellations.ts";
+import { keepChanges, noteChanges, undoLibraryChanges } from "./changes.ts";
 import { hasUnansweredWrite } from "./effects.ts";
 import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
 import type { Verdict } from "./failures.ts";
@@ -19,7 +20,7 @@ import { beginTry } from "./journal.ts";
 import { attach, cutOff, elsewhere, newListener } from "./listeners.ts";
 import { CHANGED_ADVICE, QUEUE_ADVICE } from "./matching.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
-import { countText, isDeclined, isLastingConflict, pursue } from "./resends.ts";
+import { countText, describeExpiry, isDeclined, isLastingConflict, pursue } from "./resends.ts";
 import { addStray, noteInterruption, noteRetry } from "./sharing.ts";
 import { applyDecision, hasSucceeded, isInDoubt, isRefusedOrRejected, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { withdrawTimeout } from "./timeouts.ts";
@@ -201,8 +202,7 @@ function reasonToStay(current: Try, request: Request, verdict: Verdict): string 
   if ((needsConsent(request) && !step.options.otherwise) || (isUsedUp && !mayGiveUp(step))) return describeFailure(request) + adviceFor(step, request);
   // No turn can be rolled back while a run is being cancelled.
   if (verdict === "declined" || (verdict === "bug" && (step.isUndo || step.mustFinish))) return describeFailure(request);
-  if (verdict !== "restart" || !changedAt) return undefined;
-  return `${describeFailure(request)}; a resume sends it again, and \`--resend\` lets the function make new credentials and repeat its change at ${changedAt}`;
+  return verdict === "restart" && changedAt ? describeExpiry(request, changedAt) : undefined;
 }
 
 /** Keeps the function waiting at its request, where the alternative is to run it again. Returns only if that is not possible. */
@@ -237,7 +237,7 @@ function isOwnRetry(current: Try): boolean {
 /** Asks before a try that would change older data a second time. Returns the step's result if the operator gives it. */
 async function confirmRerun(step: Step, journal: Journal): Promise<[unknown] | undefined> {
   const resend = step.partialRetry ? "runs it without keeping the changes before its refused write" : "runs it";
-  const problem = `must run its function again, which would repeat its change at ${journal.changedAt} (return results instead; \`--resend\` ${resend}, and \`--answer\` gives its result)`;
+  const problem = `must run its function again, which would repeat its change at ${journal.changedAt} (\`--resend\` ${resend}, and \`--answer\` gives its result; for later runs, return results instead, or give the step \`retry\` if a repetition after a broken stream is harmless)`;
   const decision = await requireDecision(step, "E0364", problem);
   journal.changedAt = undefined;
   await commitDecision();
@@ -283,23 +283,14 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
   throw mark(isCancellation(error) ? new Error(messageOf(error)) : error, "transient", frame);
 }
 
-function notePackageChanges(current: Try): void {
-  const { source, body } = current.step;
-  if (current.changedAt === null) current.changedAt = scheduler("packageChange", current, source ?? body) ?? null;
-}
-
-function keepChange({ step, journal, last }: Try, at: string): void {
-  journal.changedAt = at;
-  if (step.writes?.hasChangedState) step.writes.change = { at, precedesWrite: last?.isRead === false };
-}
-
 /** Tries until the function returns. It throws a refusal, a bug, a cancellation, or the error that `otherwise` takes. */
 export async function runTries(step: Step, journal: Journal): Promise<unknown> {
   const { caller, options } = step;
-  for (let restarts = 0; ; ) {
+  for (let restarts = 0, followsUndo = false; ; ) {
     const decided = journal.changedAt && (await confirmRerun(step, journal));
     if (decided) return decided[0];
     const current = beginTry(step, journal);
+    if (followsUndo) current.followsUndo = true;
     if (elsewhere.failed) current.earlierFailure = elsewhere.failed;
     const task: Task = { frame: caller.frame, names: { id: journal.id }, step, attempt: current, saga: caller.saga, outer: caller };
     current.scope = scheduler("beginTask", task, current.replay ? "try" : "plain", current.number);
@@ -319,23 +310,21 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
         return ending.value;
       }
       scheduler("endTask", current.scope, error);
-      notePackageChanges(current);
       const verdict = judgeEnding(current, ending, error);
       if (verdict === "transient" && ending.by !== "failure") withdrawTimeout(current);
-      // Only a stream must begin again. Otherwise the function may have used the old value, or another message the new one.
-      if (verdict === "restart" && current.assignedAt) current.changedAt ??= current.assignedAt;
+      if (verdict !== "refusal") noteChanges(current, verdict);
       stayAtRequest(current, verdict, error);
       if (verdict === "transient" && ending.by === "throw" && isOwnRetry(current)) current.changedAt = undefined;
       restarts = verdict === "restart" ? restarts + 1 : 0;
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
+      followsUndo = await undoLibraryChanges(current);
     } catch (error) {
-      notePackageChanges(current);
       if (current.end && isCancellation(error)) noteInterruption(current);
       abandonTry(current);
       throw error;
     } finally {
-      if (current.changedAt) keepChange(current, current.changedAt);
+      if (current.undoLog || current.changedAt) keepChanges(current);
       if (undoing.size > 0) undoing.delete(current);
     }
   }

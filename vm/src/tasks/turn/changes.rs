@@ -1,165 +1,180 @@
 //! Records whether the function of a step has changed data that is older than its try, because another try would change it again.
 //!
-//! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. `packages.rs` decides which
-//! changes by a package count. Nothing here is charged, because stored programs run it too.
+//! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. A change by the script needs a
+//! decision before the function runs again, whereas that of a library is [undone](undo_log) if possible. The write barrier
+//! charges nothing, because stored programs pass it too.
 
-mod packages;
+mod authors;
+mod records;
+mod sharing;
+mod undo_log;
 
-use self::packages::{CHANGED, FILLED, OwnCall, is_of_package, only_fills};
+use self::authors::{Author, Call, author_of};
+use self::records::{ASSIGNED_AT, LIBRARY_CHANGE_AT, Try, WRITES, set};
+use super::Scheduler;
 use super::methods::{keep_original, originals_of};
 use super::tries::property;
-use super::writes::{Write, frames_of_built_in, is_data, is_own, method_of, scopes_from};
+use super::writes::{Write, method_of, scopes_from};
 use crate::program::Program;
+use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
+use js::error::Trap;
 use js::image::layout::{scope, symbol};
-use js::image::{Attributes, Class, HeapNode, Slot};
+use js::image::{Class, Slot};
 use js::machine::Machine;
+use js::machine::standard::Interest;
 
-/// The property of a try that holds the location of its first change, and is `null` until then.
-const CHANGED_AT: &str = "changedAt";
-/// The property of a try that holds the location of its last assignment of a literal.
-const ASSIGNED_AT: &str = "assignedAt";
-/// The property of a try that lists the nodes and keys which it has reset.
-const RESET: &str = "reset";
-/// The property of a try that gets its `StepWrites`, in a method that may become a dead letter.
-const WRITES: &str = "writes";
-/// The number of slots that a try can make its own.
-const RESETS_MAX: usize = 16;
-/// The number of nodes in a try's list of changes by packages. A further one counts as the script's change.
-const PACKAGE_CHANGES_MAX: usize = 512;
-
-/// A running step's record of one execution of its function.
-#[derive(Clone, Copy)]
-struct Try {
-    scope: HeapId,
-    record: HeapId,
+/// Continues to watch for the code that closes an undo log of an earlier turn.
+pub(super) fn resume_undo_log(machine: &mut Machine<'_>) {
+    if undo_log::logging_try(machine).is_some() {
+        machine.set_has_undo_log(true);
+    }
 }
 
-/// Notes that the running code is about to modify a node. Returns false if its further writes are of no interest.
+/// Returns which writes of the current scope matter.
+pub(super) fn interest(machine: &Machine<'_>) -> Interest {
+    let innermost = Try::around(machine, machine.state.scope).next();
+    let other = undo_log::logging_try(machine).filter(|it| Some(*it) != innermost);
+    let boundary = match innermost {
+        Some(innermost) => is_watched(machine, innermost).then_some(innermost.scope),
+        None => originals_of_retry(machine).and_then(|_| method_of(machine, machine.state.scope)),
+    };
+    Interest {
+        boundary,
+        is_try: innermost.is_some(),
+        logging_try: other.map(|it| it.scope),
+    }
+}
+
+fn is_watched(machine: &Machine<'_>, innermost: Try) -> bool {
+    innermost.node(machine, WRITES).is_some()
+        || Try::around(machine, Some(innermost.scope)).any(|it| it.is_unchanged(machine))
+}
+
+/// Outside steps, only the retry of a dead letter watches writes.
+fn originals_of_retry(machine: &Machine<'_>) -> Option<HeapId> {
+    let mut scopes = scopes_from(machine, machine.state.scope);
+    let task = scopes.find_map(|id| machine.node(id).slot(scope::TASK).as_node())?;
+    originals_of(machine, task)
+}
+
+/// Notes that the running code is about to modify a node that is older than its try or its method.
 pub(super) fn note_write(
     machine: &mut Machine<'_>,
     program: &Program,
     instance: HeapId,
     target: HeapId,
-) -> bool {
-    let Some(innermost) = tries_from(machine, machine.state.scope).next() else {
-        return note_write_outside_steps(machine, program, target);
+) {
+    if !machine.node(target).is_data() {
+        return;
+    }
+    let Some(author) = author_of(machine, target) else {
+        return;
     };
-    let function = machine.running_functions().nth(frames_of_built_in(machine));
-    let is_by_package = function.is_some_and(|it| is_of_package(machine, it));
-    let is_by_script = function.is_some_and(|it| is_own(machine, it));
-    if !(is_by_script || is_by_package) || !is_data(machine.node(target)) {
-        return true;
+    let innermost = Try::around(machine, machine.state.scope).next();
+    match (innermost, author) {
+        (Some(innermost), Author::Script) => {
+            note_own_write(machine, program, instance, innermost, target);
+        }
+        (Some(innermost), Author::Library) => {
+            note_library_write(machine, program, instance, innermost, target);
+        }
+        (None, _) => {
+            if let Some(originals) = originals_of_retry(machine)
+                && let Some(write) = Write::of(machine, target)
+            {
+                keep_original(machine, program, originals, &write);
+            }
+        }
     }
-    let writes = property(machine, innermost.record, WRITES).and_then(Slot::as_node);
-    let unchanged = tries_from(machine, Some(innermost.scope))
-        .filter(|it| property(machine, it.record, CHANGED_AT) == Some(&Slot::Null));
-    let unchanged: Vec<Try> = unchanged.collect();
-    let is_watched = writes.is_some() || !unchanged.is_empty();
-    if !is_watched || target.index() > innermost.scope.index() {
-        return is_watched;
+}
+
+/// Closes the undo log if the running code, which is outside its try, may come to depend on the logged changes.
+pub(super) fn note_outside_write(machine: &mut Machine<'_>, program: &Program, target: HeapId) {
+    let Some(owner) = undo_log::logging_try(machine) else {
+        return;
+    };
+    // A package may have checked that something is initialised, and rely on that after its next `await`.
+    if machine.running_origin() == Some(FileOrigin::Package)
+        || undo_log::has(machine, owner, target)
+    {
+        undo_log::close(machine, program, owner);
     }
-    if is_by_package && is_listed(machine, innermost.record, CHANGED, target) {
-        return true;
+}
+
+fn note_own_write(
+    machine: &mut Machine<'_>,
+    program: &Program,
+    instance: HeapId,
+    innermost: Try,
+    target: HeapId,
+) {
+    if !is_watched(machine, innermost) {
+        return;
     }
     let Some(write) = Write::of(machine, target) else {
-        return true;
+        return;
     };
-    if is_by_package {
-        let call = OwnCall::running(machine);
-        let is_in_module = (target.index() as usize) < machine.heap.nodes.base().nodes.len();
-        if let (Some(writes), Some(call)) = (writes.filter(|_| !is_in_module), &call) {
-            describe_write(
-                machine,
-                writes,
-                &Write::by_package(target, call.offset),
-                instance,
-            );
-        }
-        // Another try of an outer step gets the inner step's result, so only its own data matters.
-        let is_affected =
-            |it: &Try| it.record == innermost.record || target.index() > it.scope.index();
-        for each in unchanged.into_iter().filter(is_affected) {
-            note_package_write(machine, program, each.record, &write, call.as_ref());
-        }
-        return true;
-    }
-    if let Some(writes) = writes {
+    if let Some(writes) = innermost.node(machine, WRITES) {
         describe_write(machine, writes, &write, instance);
     }
+    let unchanged = Try::around(machine, Some(innermost.scope));
+    let unchanged: Vec<Try> = unchanged.filter(|it| it.is_unchanged(machine)).collect();
     for each in unchanged {
         let is_change = match &write.key {
             // Another try of this step gets the inner step's result, but recreates the changed data.
-            _ if each.record != innermost.record => target.index() > each.scope.index(),
+            _ if each != innermost => !each.is_younger_than(target.index()),
             Some(key) if write.is_reset => {
-                add_reset(machine, each.record, target, key);
+                each.add_reset(machine, target, key);
                 false
             }
-            Some(key) => !write.is_literal && !has_reset(machine, each.record, target, key),
+            Some(key) => !write.is_literal && !each.has_reset(machine, target, key),
             None => true,
         };
         if is_change {
-            set(machine, each.record, CHANGED_AT, write.place(program));
-        } else if write.is_literal && each.record == innermost.record {
+            each.note_change(machine, write.place(program));
+        } else if write.is_literal && each == innermost {
             set(machine, each.record, ASSIGNED_AT, write.place(program));
         }
     }
-    true
 }
 
-fn note_package_write(
+fn note_library_write(
     machine: &mut Machine<'_>,
     program: &Program,
-    record: HeapId,
-    write: &Write,
-    call: Option<&OwnCall>,
+    instance: HeapId,
+    innermost: Try,
+    target: HeapId,
 ) {
-    let name = if only_fills(machine, write) {
-        FILLED
-    } else {
-        CHANGED
-    };
-    if is_listed(machine, record, name, write.target) {
+    if undo_log::has(machine, innermost, target) {
         return;
     }
-    let place = call.map_or("a package's code".into(), |it| {
-        Write::by_package(write.target, it.offset).place(program)
-    });
-    let is_meant = name == CHANGED && call.is_some_and(|it| it.is_statement);
-    if is_meant || list(machine, record, name).len() >= 2 * PACKAGE_CHANGES_MAX {
-        set(machine, record, CHANGED_AT, place);
-    } else {
-        append(machine, record, name, write.target, &place);
-    }
-}
-
-fn is_listed(machine: &Machine<'_>, record: HeapId, name: &str, target: HeapId) -> bool {
-    let list = property(machine, record, name).and_then(Slot::as_node);
-    list.is_some_and(|list| {
-        machine
-            .node(list)
-            .slots
-            .iter()
-            .rev()
-            .any(|it| it.reference() == Some(target))
-    })
-}
-
-/// Only the retry of a dead letter watches these.
-fn note_write_outside_steps(machine: &mut Machine<'_>, program: &Program, target: HeapId) -> bool {
-    let task = scopes_from(machine, machine.state.scope)
-        .find_map(|id| machine.node(id).slot(scope::TASK).as_node());
-    let Some(originals) = task.and_then(|task| originals_of(machine, task)) else {
-        return false;
+    let Some(call) = Call::running(machine) else {
+        return;
     };
-    let method = method_of(machine, machine.state.scope);
-    if method.is_some_and(|it| target.index() < it.index())
-        && is_data(machine.node(target))
-        && let Some(write) = Write::of(machine, target)
-    {
-        keep_original(machine, program, originals, &write);
+    let is_in_module = (target.index() as usize) < machine.heap.nodes.base().nodes.len();
+    let writes = innermost.node(machine, WRITES).filter(|_| !is_in_module);
+    if let Some(writes) = writes.filter(|_| call.is_own) {
+        let write = Write::by_library(target, call.offset);
+        describe_write(machine, writes, &write, instance);
     }
-    true
+    // After a lasting change, a log can only show whether an outer step is affected too.
+    let has_lasting_change = |it: Try| property(machine, it.record, LIBRARY_CHANGE_AT).is_some();
+    if Try::around(machine, Some(innermost.scope)).all(has_lasting_change)
+        || !is_running(machine, innermost)
+    {
+        return;
+    }
+    // The scheduler keeps its own flags in the node of the instance.
+    if target == instance || !undo_log::add(machine, program, innermost, target, call.offset) {
+        undo_log::note_lasting_change(machine, program, innermost, target, call.offset);
+    }
+}
+
+/// The timers and background work of a package continue in the scope of a try whose step has ended.
+fn is_running(machine: &Machine<'_>, current: Try) -> bool {
+    let state = (current.node(machine, "step")).and_then(|step| property(machine, step, "state"));
+    state == Some(&Slot::from("running"))
 }
 
 /// Records the facts about a completed step that the retry of a dead letter needs.
@@ -185,60 +200,52 @@ fn describe_write(machine: &mut Machine<'_>, writes: HeapId, write: &Write, inst
     }
 }
 
-/// Iterates over the tries around a scope, innermost first. Those of earlier releases record no changes.
-fn tries_from<'m>(
-    machine: &'m Machine<'_>,
-    first: Option<HeapId>,
-) -> impl Iterator<Item = Try> + 'm {
-    scopes_from(machine, first).filter_map(|id| {
-        let task = machine.node(id).slot(scope::TASK).as_node()?;
-        let record = property(machine, task, "attempt")?.as_node()?;
-        // A saga or an item of `forEach` inside a step has the same record, in a younger scope.
-        let is_its_scope = property(machine, record, "scope")?.as_node() == Some(id);
-        property(machine, record, CHANGED_AT).filter(|_| is_its_scope)?;
-        Some(Try { scope: id, record })
-    })
-}
-
-fn list<'m>(machine: &'m Machine<'_>, record: HeapId, name: &str) -> Vec<&'m Slot> {
-    let list = property(machine, record, name).and_then(Slot::as_node);
-    list.map_or(Vec::new(), |list| machine.node(list).slots.iter().collect())
-}
-
-fn has_reset(machine: &Machine<'_>, record: HeapId, target: HeapId, key: &Slot) -> bool {
-    let resets = list(machine, record, RESET);
-    let (pairs, _) = resets.as_chunks::<2>();
-    pairs
-        .iter()
-        .any(|it| it[0].reference() == Some(target) && it[1] == key)
-}
-
-fn add_reset(machine: &mut Machine<'_>, record: HeapId, target: HeapId, key: &Slot) {
-    let has_room = list(machine, record, RESET).len() < 2 * RESETS_MAX;
-    if has_room && !has_reset(machine, record, target, key) {
-        append(machine, record, RESET, target, key);
+impl Scheduler<'_, '_> {
+    /// Implements the operation `checkChanges`.
+    pub(super) fn check_changes(
+        &mut self,
+        current: Option<HeapId>,
+        body: Option<HeapId>,
+    ) -> Result<(), Trap> {
+        let machine = &mut *self.machine;
+        let current = current.and_then(|it| Try::of(machine, it));
+        let Some(current) = current.filter(|it| it.is_unchanged(machine)) else {
+            return Ok(());
+        };
+        let used = sharing::used_by_others(machine, current);
+        if let Some(original) = used.found {
+            let program = self.setting.program;
+            undo_log::note_lasting_change(
+                machine,
+                program,
+                current,
+                original.target,
+                original.offset,
+            );
+        }
+        let stored = self.setting.tasks.iter().flat_map(|it| it.image.overlay());
+        let base_length = machine.heap.nodes.base().nodes.len() as u32;
+        let written = machine.heap.nodes.written_indices();
+        let modified = stored.map(|(index, _)| *index).chain(written);
+        let modified = modified.filter(|index| *index < base_length);
+        let roots = body.into_iter().chain([self.changes.root]);
+        let shared = sharing::written_by_try(machine, current, roots, modified);
+        if shared.found.is_some() {
+            current.note_change(machine, "data that other code has added meanwhile".into());
+        }
+        machine.spend_on_scan(used.work + shared.work)
     }
-}
 
-/// Adds a node to a list of a try, followed by one of its keys or by a location.
-fn append(machine: &mut Machine<'_>, record: HeapId, name: &str, target: HeapId, detail: &Slot) {
-    let mut slots: Vec<Slot> = list(machine, record, name).into_iter().cloned().collect();
-    let is_variable = machine.node(target).class == Class::Variable;
-    slots.push(if is_variable {
-        Slot::Variable(target)
-    } else {
-        Slot::Node(target)
-    });
-    slots.push(detail.clone());
-    let list = machine
-        .heap
-        .nodes
-        .add(HeapNode::internal(Class::Record, slots), false);
-    set(machine, record, name, Slot::Node(list));
-}
+    /// Implements the operation `closeUndoLog`.
+    pub(super) fn close_undo_log(&mut self, current: Option<HeapId>) {
+        if let Some(current) = current.and_then(|it| Try::of(self.machine, it)) {
+            undo_log::close(self.machine, self.setting.program, current);
+        }
+    }
 
-/// Bypasses `Machine::node_mut`, which has called this module.
-fn set(machine: &mut Machine<'_>, record: HeapId, name: &str, value: Slot) {
-    let properties = &mut machine.heap.nodes.get_mut(record).properties;
-    properties.insert(&name.into(), value, Attributes::ALL);
+    /// Implements the operation `applyUndoLog`.
+    pub(super) fn apply_undo_log(&mut self, current: Option<HeapId>) -> bool {
+        let current = current.and_then(|it| Try::of(self.machine, it));
+        current.is_some_and(|it| undo_log::apply(self.machine, it))
+    }
 }

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use super::tree_commands::{has_no_tree_functions, refusal};
-use super::{Changes, Scheduler, Setting};
+use super::{Changes, Scheduler, Setting, changes};
 use crate::functions::RunHost;
 use js::codes;
 use js::data::value::{HeapId, HostRef, Value};
@@ -12,7 +12,7 @@ use js::error::Trap;
 use js::image::Intrinsic;
 use js::machine::Machine;
 use js::machine::host::{DrawKind, Host, Misuse};
-use js::machine::standard::Completion;
+use js::machine::standard::{Completion, Interest};
 use js::text::Text;
 
 pub(super) struct TaskHost<'a> {
@@ -44,6 +44,11 @@ impl<'a> TaskHost<'a> {
             &self.setting,
             &mut self.changes.borrow_mut(),
         ))
+    }
+
+    /// Returns `None` while the scheduler runs, whose writes are not the script's.
+    fn instance_for_script(&self) -> Option<HeapId> {
+        self.changes.try_borrow().ok().map(|it| it.root)
     }
 
     /// Returns the console output.
@@ -152,12 +157,21 @@ impl<'p> Host<'p> for TaskHost<'_> {
         self.run.resolve(symbolic)
     }
 
-    fn note_write(&self, machine: &mut Machine<'p>, target: HeapId) -> bool {
-        // The scheduler's own writes are not the script's.
-        let Ok(instance) = self.changes.try_borrow().map(|it| it.root) else {
-            return true;
-        };
-        super::changes::note_write(machine, self.setting.program, instance, target)
+    fn interest(&self, machine: &Machine<'p>) -> Option<Interest> {
+        self.instance_for_script()
+            .map(|_| changes::interest(machine))
+    }
+
+    fn note_write(&self, machine: &mut Machine<'p>, target: HeapId) {
+        if let Some(instance) = self.instance_for_script() {
+            changes::note_write(machine, self.setting.program, instance, target);
+        }
+    }
+
+    fn note_outside_write(&self, machine: &mut Machine<'p>, target: HeapId) {
+        if self.instance_for_script().is_some() {
+            changes::note_outside_write(machine, self.setting.program, target);
+        }
     }
 
     fn now_ms(&self) -> Result<f64, Trap> {

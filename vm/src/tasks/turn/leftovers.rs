@@ -3,7 +3,7 @@
 //! Node.js would run that code later. Code that cannot reach an effect is left out, such as the usual timeout.
 
 use super::Scheduler;
-use super::reach::{Goal, Reach, Search};
+use super::reach::{Reach, Search};
 use crate::tasks::table::Location;
 use js::data::value::{HeapId, Value};
 use js::image::Flags;
@@ -48,7 +48,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Returns the location of code that would follow one of these nodes, and may have an effect.
     fn code_with_effect(&mut self, starts: &[HeapId]) -> Completion<'p> {
-        let mut search = Search::new(self.machine, Goal::PossibleEffect);
+        let mut search = Search::new(self.machine);
         let is_found = starts.iter().any(|it| search.from(*it) != Reach::Nothing);
         let (offset, work) = (search.offset, search.work);
         self.machine.spend_on_scan(work)?;

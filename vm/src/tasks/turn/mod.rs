@@ -390,6 +390,7 @@ fn run_once(
         let semantics = context.semantics;
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
         machine.load_image(setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image));
+        self::changes::resume_undo_log(&mut machine);
         machine.state.is_strict = setting.definition.is_strict(semantics);
         let end = match drive(&mut machine, &host, input) {
             // A run that kills itself unwinds with a trap, but its turn counts.

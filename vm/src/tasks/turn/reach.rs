@@ -1,8 +1,8 @@
 //! Decides whether code can reach a request or a message, without running it.
 //!
 //! A function can have an effect only through the values that it refers to. The search follows those references, through the heap
-//! and through the variables and globals that its instructions name, until it meets a function of the scheduler. A search for
-//! possible effects may find one that no execution has. A search for a client counts only the functions that it is certain of.
+//! and through the variables and globals that its instructions name, until it meets a function of the scheduler. It may
+//! find an effect that no execution has.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -36,17 +36,8 @@ pub(super) enum Reach {
     Unknown,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Goal {
-    /// Anything that the code might do, so access to the global object counts.
-    PossibleEffect,
-    /// The requests of a package's own code, without the script's functions.
-    Client,
-}
-
 pub(super) struct Search<'m, 'p> {
     machine: &'m Machine<'p>,
-    goal: Goal,
     nodes: BTreeSet<u32>,
     functions: BTreeSet<u32>,
     unread: VecDeque<HeapId>,
@@ -57,10 +48,9 @@ pub(super) struct Search<'m, 'p> {
 }
 
 impl<'m, 'p> Search<'m, 'p> {
-    pub(super) fn new(machine: &'m Machine<'p>, goal: Goal) -> Self {
+    pub(super) fn new(machine: &'m Machine<'p>) -> Self {
         Search {
             machine,
-            goal,
             nodes: BTreeSet::new(),
             functions: BTreeSet::new(),
             unread: VecDeque::new(),
@@ -74,19 +64,6 @@ impl<'m, 'p> Search<'m, 'p> {
     pub(super) fn from(&mut self, start: HeapId) -> Reach {
         self.offset = None;
         self.unread.push_back(start);
-        self.run()
-    }
-
-    /// Searches the code of a function, or of an object's class, but not the values that it holds.
-    pub(super) fn in_code_of(&mut self, object: &HeapNode) -> Reach {
-        match object.class {
-            Class::Closure => self.read_function(FunctionIndex(object.word)),
-            _ => self.unread.extend(object.prototype),
-        }
-        self.run()
-    }
-
-    fn run(&mut self) -> Reach {
         while !self.has_effect {
             let Some(id) = self.unread.pop_front() else {
                 return Reach::Nothing;
@@ -118,10 +95,9 @@ impl<'m, 'p> Search<'m, 'p> {
                 let name = node.slot(0).as_text().and_then(|it| it.as_ascii());
                 self.has_effect |= name.is_some_and(|it| !WAITS.contains(&it));
             }
-            _ if id == Intrinsic::GlobalObject.id() => {
-                self.has_effect |= self.goal == Goal::PossibleEffect;
+            _ if id == Intrinsic::GlobalObject.id() || id == Intrinsic::Api.id() => {
+                self.has_effect = true;
             }
-            _ if id == Intrinsic::Api.id() => self.has_effect = true,
             _ if is_built_in => {}
             Class::Scope | Class::Wait => {}
             Class::Promise if node.word == promise::PENDING => {
@@ -140,9 +116,6 @@ impl<'m, 'p> Search<'m, 'p> {
 
     fn visit_closure(&mut self, closure: &'m HeapNode) {
         let function = FunctionIndex(closure.word);
-        if is_own(self.machine, function) && self.goal == Goal::Client {
-            return;
-        }
         self.note_location(function, 0);
         self.read_function(function);
         if self.origin(function) != Some(FileOrigin::Runtime) {
@@ -179,10 +152,7 @@ impl<'m, 'p> Search<'m, 'p> {
         };
         let closure = self.machine.node(closure);
         let function = FunctionIndex(closure.word);
-        let origin = self.origin(function);
-        if origin == Some(FileOrigin::Runtime)
-            || (origin == Some(FileOrigin::Script) && self.goal == Goal::Client)
-        {
+        if self.origin(function) == Some(FileOrigin::Runtime) {
             return;
         }
         let all = &self.machine.code.function(function).instructions[..];

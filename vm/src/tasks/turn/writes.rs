@@ -6,8 +6,8 @@ use js::bytecode::Instruction;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
 use js::data::value::HeapId;
+use js::image::Slot;
 use js::image::layout::scope;
-use js::image::{Class, Flags, HeapNode, Slot};
 use js::machine::Machine;
 
 pub(super) struct Write {
@@ -18,8 +18,6 @@ pub(super) struct Write {
     offset: Option<u32>,
     /// Whether it assigns a literal in place of a value that its function has not read.
     pub(super) is_literal: bool,
-    /// Whether it deletes a property or computes its key, as in `items[at] = item`.
-    pub(super) is_computed: bool,
     /// Whether its function has read the earlier value.
     pub(super) is_update: bool,
     /// Whether it assigns a literal, and no condition of the script can skip it.
@@ -29,7 +27,6 @@ pub(super) struct Write {
 impl Write {
     pub(super) fn of(machine: &Machine<'_>, target: HeapId) -> Option<Write> {
         let sites = machine.call_sites();
-        let sites = &sites[frames_of_built_in(machine).min(sites.len())..];
         let &(function, site) = sites.first()?;
         let instructions = &machine.code.function(function).instructions;
         let key = key_of(machine, instructions.get(site as usize));
@@ -41,28 +38,19 @@ impl Write {
             target,
             offset: is_own(machine, function).then_some(offset),
             is_literal,
-            is_computed: matches!(
-                instructions.get(site as usize),
-                Some(
-                    Instruction::SetElement
-                        | Instruction::DeleteElement
-                        | Instruction::DeleteProperty(_)
-                )
-            ),
             is_update,
             is_reset: is_literal && sites.iter().all(|it| is_always_reached(machine, *it)),
             key,
         })
     }
 
-    /// Describes a write that a package makes during the script's call at `offset`.
-    pub(super) fn by_package(target: HeapId, offset: u32) -> Write {
+    /// Describes a write that a library makes during the script's call at `offset`.
+    pub(super) fn by_library(target: HeapId, offset: u32) -> Write {
         Write {
             target,
             key: None,
             offset: Some(offset),
             is_literal: false,
-            is_computed: true,
             is_update: true,
             is_reset: false,
         }
@@ -72,23 +60,6 @@ impl Write {
     pub(super) fn place(&self, program: &Program) -> Slot {
         let line = self.offset.map(|it| Location::Offset(it).line(program));
         line.map_or(Slot::Undefined, |it| it.as_str().into())
-    }
-}
-
-/// Returns the number of frames of the runtime that belong to a method such as `hash.update` or `form.append`, if the script has
-/// called one. The other writes of the runtime fill caches and lists of listeners, which a second call leaves right.
-pub(super) fn frames_of_built_in(machine: &Machine<'_>) -> usize {
-    let origin = |it: &FunctionIndex| machine.code.details(*it).map(|it| it.origin);
-    let functions = machine.running_functions();
-    let built_in = functions.take_while(|it| origin(it) == Some(FileOrigin::Runtime));
-    let Some((at, outermost)) = built_in.enumerate().last() else {
-        return 0;
-    };
-    let name = machine.code.function(outermost).name.as_ascii();
-    if matches!(name, Some("append" | "update")) {
-        at + 1
-    } else {
-        0
     }
 }
 
@@ -110,26 +81,6 @@ pub(super) fn method_of(machine: &Machine<'_>, inner: Option<HeapId>) -> Option<
 
 pub(super) fn is_own(machine: &Machine<'_>, function: FunctionIndex) -> bool {
     (machine.code.details(function)).is_some_and(|it| it.origin == FileOrigin::Script)
-}
-
-/// The engine also writes to promises, regular expressions and lazy functions when a script merely uses them.
-pub(super) fn is_data(node: &HeapNode) -> bool {
-    let is_data = matches!(
-        node.class,
-        Class::Object
-            | Class::Array
-            | Class::Date
-            | Class::Map
-            | Class::Set
-            | Class::ArrayBuffer
-            | Class::Variable
-            | Class::Closure
-            | Class::Generator
-            | Class::ArrayIterator
-            | Class::MapIterator
-            | Class::SetIterator
-    );
-    is_data && !node.has(Flags::LAZY)
 }
 
 /// Returns the key that an assignment names. A variable is a node of its own, and needs none.

@@ -30,21 +30,22 @@ mod reviving;
 mod run;
 mod search;
 mod tagging;
+mod watch;
 
 use std::collections::{BTreeSet, VecDeque};
 
 use super::Machine;
-use crate::bytecode::standard::FileOrigin;
 use crate::data::Data;
 use crate::data::value::{HeapId, Value};
 use crate::error::{CallSites, Trap, TrapKind};
-use crate::image::{Class, Flags, HeapNode, Image, Intrinsic, Nodes, Slot};
+use crate::image::{Class, HeapNode, Image, Intrinsic, Nodes, Slot};
 
 pub use abandonment::Destination;
 pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
 pub use coroutines::Resume;
 pub use promises::{Capability, Event};
 pub use properties::Descriptor;
+pub use watch::Interest;
 
 /// The result of evaluating script code.
 pub type Completion<'p> = Result<Value<'p>, Trap>;
@@ -81,9 +82,7 @@ pub struct State<'p> {
     pub events: Vec<Event>,
     /// Whether the script's own functions must not modify module objects, as in a command tree.
     pub(crate) protects_modules: bool,
-    /// Writes to the nodes below this index are examined: all with `protects_modules`, and otherwise those that are older
-    /// than the current scope, for as long as the host requests notifications.
-    pub(crate) watched_below: u32,
+    pub(crate) watch: watch::Watch,
     /// The name of the private field that is being assigned, which the instruction does not specify.
     pub assigned_field: Option<HeapId>,
     /// Whether frozen values are compared by content.
@@ -134,7 +133,7 @@ impl<'p> State<'p> {
             jobs: VecDeque::new(),
             events: Vec::new(),
             protects_modules: false,
-            watched_below: 0,
+            watch: watch::Watch::default(),
             assigned_field: None,
             compares_contents: false,
             is_in_tree: false,
@@ -188,34 +187,10 @@ impl<'p> Machine<'p> {
     /// Returns a node for modification. The caller charges for any growth.
     #[inline(always)]
     pub fn node_mut(&mut self, id: HeapId) -> &mut HeapNode {
-        if id.index() < self.state.watched_below {
+        if id.index() < self.state.watch.below {
             self.examine_write(id);
         }
         self.heap.nodes.get_mut(id)
-    }
-
-    #[inline(never)]
-    fn examine_write(&mut self, id: HeapId) {
-        let host = self.host;
-        if self.state.protects_modules {
-            self.check_module_write(id);
-        } else if !host.note_write(self, id) {
-            self.state.watched_below = 0;
-        }
-    }
-
-    /// Records a write to a module object by the script's own code. Built-ins write to regular expressions and lazy
-    /// functions when a script merely reads them.
-    fn check_module_write(&mut self, id: HeapId) {
-        let node = self.node(id);
-        let is_shared = (id.index() as usize) < self.heap.nodes.base().nodes.len()
-            && node.class != Class::RegExp
-            && !node.has(Flags::LAZY);
-        let details = self.code.details(self.frame.code.index);
-        if is_shared && details.is_some_and(|details| details.origin == FileOrigin::Script) {
-            let sites = self.call_sites();
-            self.state.rare().violation.get_or_insert(sites);
-        }
     }
 
     /// Returns the node of a value if it is an object of this class.

@@ -169,6 +169,21 @@ impl<'p> Machine<'p> {
             .expect("the node has entries"))
     }
 
+    /// Like [`Machine::entries_mut`], for a change to the entry of one key.
+    pub(crate) fn entries_for(
+        &mut self,
+        collection: HeapId,
+        key: &Slot,
+    ) -> Result<&mut Entries, Trap> {
+        match key.as_node().filter(|_| self.node(collection).is_weak()) {
+            Some(key) if self.node(collection).entries().is_some() => Ok(self
+                .weak_node_mut(collection, key)
+                .entries_mut()
+                .expect("the node has entries")),
+            _ => self.entries_mut(collection),
+        }
+    }
+
     /// `LengthOfArrayLike`
     pub fn length_of(&mut self, object: HeapId) -> Result<u64, Trap> {
         match self.node(object) {

@@ -474,9 +474,7 @@ impl<'p> Machine<'p> {
     #[inline]
     fn enter_scope(&mut self, scope: Option<HeapId>) {
         self.state.scope = scope;
-        if !self.state.protects_modules {
-            self.state.watched_below = scope.map_or(0, HeapId::index);
-        }
+        self.watch_scope();
     }
 
     fn react(&mut self, id: HeapId, outcome: Result<Value<'p>, Value<'p>>) -> Result<(), Trap> {

@@ -209,8 +209,6 @@ impl<'p> Scheduler<'_, 'p> {
             let field = match names.as_ref().and_then(|it| it.get(&target.index())) {
                 Some(field) => field.clone(),
                 None if target == self.changes.root => name.clone(),
-                // A package has changed its own state.
-                None if *original.slot(PLACE) == Slot::Undefined => continue,
                 None => Slot::Undefined,
             };
             let [place, form] = [PLACE, FORM].map(|at| original.slot(at).clone());

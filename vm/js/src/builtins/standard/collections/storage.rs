@@ -71,7 +71,7 @@ pub(super) fn insert(
     key: Slot,
     value: Slot,
 ) -> Result<(), Trap> {
-    if machine.entries_mut(collection)?.insert(key, value) {
+    if machine.entries_for(collection, &key)?.insert(key, value) {
         machine.charge(ENTRY_BYTES)
     } else {
         Ok(())
@@ -88,7 +88,7 @@ pub(super) fn remove<'p>(
     if find(machine, collection, &key).is_none() && !machine.node(collection).has(Flags::FROZEN) {
         return Ok(false);
     }
-    Ok(machine.entries_mut(collection)?.remove(&key))
+    Ok(machine.entries_for(collection, &key)?.remove(&key))
 }
 
 /// Returns the next entry of an iteration that starts at position 0, and advances the position. It sees entries that

@@ -1,0 +1,106 @@
+import { createHash } from "node:crypto";
+import { EventEmitter } from "node:events";
+import { sleep, step, workflow } from "troupe";
+import { Client, Counter, Limiter, Queue, Session, add, addLater, isFirst, link } from "forge";
+import { bearer, get } from "../client.js";
+
+const TOTALS = {};
+const analytics = new Client();
+const rates = () => get("rates", bearer("a"));
+
+async function* numbers() {
+  yield* [1, 2];
+}
+
+/** Each form changes older data, and returns what it has seen. */
+export const Renewal = workflow(class {
+  cents = 500;
+  #cents = 500;
+  items = [1, 2].values();
+  numbers = numbers();
+  marks = new WeakMap();
+  hash = createHash("sha256");
+  query = new URLSearchParams();
+  headers = new Headers({ tag: "a" });
+  emitter = new EventEmitter();
+  totals = {};
+  queue = new Queue([1]);
+  long = new Queue(Array.from({ length: 5000 }, (_, at) => at));
+  client = new Client();
+  counter = new Counter();
+  limiter = new Limiter();
+
+  async run(form) {
+    const changes = {
+      taken: () => [this.cents, (this.cents = 0)],
+      takenPrivately: () => [this.#cents, (this.#cents = 0)],
+      iterator: () => this.items.next(),
+      asyncGenerator: () => this.numbers.next(),
+      weakEntry: () => void this.marks.set(this.totals, 1 + (this.marks.get(this.totals) ?? 0)),
+      longQueue: () => this.long.take(),
+      fieldByPackage: () => add(this, "cents", 5),
+
+      hash: () => this.hash.update("a").copy().digest("hex"),
+      query: () => [this.query.append("a", "1"), String(this.query)],
+      deletedHeader: () => [this.headers.get("tag"), this.headers.delete("tag")],
+      listener: () => this.emitter.on("paid", () => {}).listenerCount("paid"),
+      packageFunction: () => [add(this.totals, "eur", 5), { ...this.totals }],
+      packageLater: () => addLater(this.totals, "eur", 5).then(() => ({ ...this.totals })),
+      moduleData: () => [add(TOTALS, "eur", 5), { ...TOTALS }],
+      lastItem: () => this.queue.take(),
+      client: () => this.client.track("paid"),
+      moduleClient: () => analytics.track("paid"),
+      lazyList: () => [this.client.note("paid"), [...this.client.notes]],
+      linkedList: () => link("paid"),
+      deduplication: () => isFirst("paid"),
+      compiledField: () => this.counter.next(),
+      limiter: () => this.limiter.run(() => rates().then(() => this.limiter.active)),
+      ownObjects: () => new Counter().next(),
+    };
+    return step("pay", async () => {
+      const seen = await changes[form]();
+      await rates();
+      return [seen, this.limiter.active];
+    });
+  }
+});
+
+/** Each form has work in a step, and other code that runs during its backoff or, in `replaced`, before it continues. */
+export const Neighbours = workflow(class {
+  client = new Client();
+  totals = {};
+  log = [];
+  status = "";
+
+  async run(form) {
+    const later = work => () => sleep(50).then(work);
+    const [inStep, beside] = {
+      flushed: [() => this.client.track("paid"), later(() => this.client.flush())],
+      added: [() => add(this.totals, "eur", 5), later(() => (this.totals.eur += 1))],
+      appended: [() => this.client.note("paid"), later(() => this.client.notes.push("sent"))],
+      replaced: [later(() => this.log.push("paid")), () => sleep(10).then(() => (this.log = []))],
+      replacedForPackage: [later(() => this.client.track("paid")), () => sleep(10).then(() => (this.client.events = []))],
+      unrelated: [() => this.client.track("paid"), later(() => [this.log.push({}), (this.status = "busy")])],
+      nothingChanged: [() => new Counter().next(), later(() => this.client.track("sent"))],
+    }[form];
+    const paid = step("pay", async () => {
+      await inStep();
+      await rates();
+    });
+    await Promise.all([paid, beside()]);
+    return this.client.flush();
+  }
+});
+
+export const InnerResult = workflow(() => step("pay", async () => {
+  const cart = await step("cart", () => ({ items: [] }));
+  cart.items.push("tea");
+  await rates();
+  return cart.items;
+}));
+
+export const Login = workflow(async ({ grant, isSignedIn }) => {
+  const session = new Session(grant);
+  if (!isSignedIn) session.token = undefined;
+  return step("rates", () => session.get("rates"));
+});

@@ -1,0 +1,51 @@
+// A function that runs again must not count a change twice. The answers 503 and 401 make it do so, for new credentials.
+
+import { endOf, paths, run } from "../runs.js";
+import { InnerResult, Login, Neighbours, Renewal } from "./changes.js";
+
+const EXPIRY = [503, 401];
+
+async function expectSameResult(Workflow, form) {
+  const { worker: undisturbed } = await run(Workflow, form, []);
+  const { worker, requests } = await run(Workflow, form, EXPIRY);
+  expect([endOf(worker), worker.result]).toEqual(["completed", undisturbed.result]);
+  expect(requests.length).toBeGreaterThan(EXPIRY.length);
+}
+
+test.each([
+  "taken", "takenPrivately", "iterator", "asyncGenerator", "weakEntry", "longQueue", "fieldByPackage",
+])("a function does not run again after this change: %s", async form => {
+  const { worker } = await run(Renewal, form, EXPIRY);
+  expect(worker.error.message).toContain("repeat its change at rules/changes.js");
+});
+
+test.each([
+  "hash", "query", "deletedHeader", "listener", "packageFunction", "packageLater", "moduleData", "lastItem", "client", "moduleClient",
+  "lazyList", "linkedList", "deduplication", "compiledField", "limiter", "ownObjects",
+])("a library's change counts once: %s", form => expectSameResult(Renewal, form));
+
+test.each([
+  "flushed", "added", "appended", "replaced", "replacedForPackage",
+])("a function does not run again if other code shares the changed data: %s", async form => {
+  const { worker } = await run(Neighbours, form, EXPIRY);
+  expect(worker.error.message).toContain("repeat its change at ");
+});
+
+test.each(["unrelated", "nothingChanged"])("other code does not keep a function from running again: %s", form => expectSameResult(Neighbours, form));
+
+test("a change to the result of an inner step counts once", () => expectSameResult(InnerResult));
+
+test("a client that drops a rejected token gets a new one after a decision", async () => {
+  const { worker, requests } = await run(Login, { grant: "client_credentials", isSignedIn: true }, [503, 401, 401, 401, 401]);
+  await worker.resume();
+  await worker.advance("1m");
+  expect(worker.error.message).toContain("`--resend` lets the function make new credentials");
+  await worker.resume({ resend: true });
+  await worker.advance("1m");
+  expect([worker.result, paths(requests).slice(-2)]).toEqual(["later-token", ["token", "rates"]]);
+});
+
+test("a refresh token is not used twice", async () => {
+  const { worker, requests } = await run(Login, { grant: "refresh_token", isSignedIn: false }, [200, ...EXPIRY]);
+  expect([worker.error.code, paths(requests)]).toEqual(["E0361", ["token", "rates", "rates"]]);
+});

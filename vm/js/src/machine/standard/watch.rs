@@ -1,0 +1,166 @@
+//! The write barrier, through which the host learns of changes to data that is older than the running code.
+//!
+//! Nodes are numbered by age. A write to a node that is older than the host's boundary is reported. A younger node can be
+//! shared too, but reporting those writes would slow down every stream, so they only leave a flag. Nothing here is charged.
+
+use crate::bytecode::standard::FileOrigin;
+use crate::data::value::HeapId;
+use crate::image::{Class, Flags, HeapNode};
+use crate::machine::Machine;
+
+/// The writes of the current scope that matter to the host. It is asked once, at the first write after a change of scope.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Interest {
+    /// Writes to older nodes are passed to `Host::note_write`.
+    pub boundary: Option<HeapId>,
+    /// Whether the boundary is the scope of a try, so that younger nodes get [`Flags::WRITTEN_BY_TRY`].
+    pub is_try: bool,
+    /// The scope of another try, which has an undo log. All writes by packages, and writes to older nodes, are passed to
+    /// `Host::note_outside_write`. Younger nodes get [`Flags::WRITTEN_BESIDE_LOG`].
+    pub logging_try: Option<HeapId>,
+}
+
+/// The state of the barrier.
+#[derive(Debug, Default)]
+pub(crate) struct Watch {
+    /// Writes to the nodes below this index are examined.
+    pub(crate) below: u32,
+    /// The index of the first node since the last change of scope. No other code can have seen the later ones.
+    entered_at: u32,
+    interest: Option<Interest>,
+    has_undo_log: bool,
+}
+
+impl HeapNode {
+    /// Returns whether a write to this node changes data. The engine also writes to promises, regular expressions and lazy
+    /// functions when a script merely uses them.
+    pub fn is_data(&self) -> bool {
+        let is_data = matches!(
+            self.class,
+            Class::Object
+                | Class::Array
+                | Class::Date
+                | Class::Map
+                | Class::Set
+                | Class::WeakMap
+                | Class::WeakSet
+                | Class::ArrayBuffer
+                | Class::Variable
+                | Class::Closure
+                | Class::Generator
+                | Class::AsyncGenerator
+                | Class::ArrayIterator
+                | Class::StringIterator
+                | Class::MapIterator
+                | Class::SetIterator
+                | Class::MatchIterator
+        );
+        is_data && !self.has(Flags::LAZY)
+    }
+}
+
+impl Machine<'_> {
+    /// Sets whether some try has an undo log, in which case the writes of all other code matter too.
+    pub fn set_has_undo_log(&mut self, has_undo_log: bool) {
+        self.state.watch.has_undo_log = has_undo_log;
+        self.forget_interest();
+    }
+
+    #[inline]
+    pub(super) fn watch_scope(&mut self) {
+        if !self.state.protects_modules {
+            self.state.watch.entered_at = self.heap.nodes.next_index();
+            self.forget_interest();
+        }
+    }
+
+    #[inline]
+    fn forget_interest(&mut self) {
+        let watch = &mut self.state.watch;
+        watch.interest = None;
+        watch.below = match self.state.scope {
+            _ if watch.has_undo_log => u32::MAX,
+            Some(_) => watch.entered_at,
+            None => 0,
+        };
+    }
+
+    /// Returns `None` while the host itself is writing.
+    fn interest(&mut self) -> Option<Interest> {
+        if self.state.watch.interest.is_none() {
+            let interest = self.host.interest(self)?;
+            let watch = &mut self.state.watch;
+            watch.below = match interest.boundary {
+                _ if interest.logging_try.is_some() => u32::MAX,
+                Some(_) if interest.is_try => watch.entered_at,
+                boundary => boundary.map_or(0, HeapId::index),
+            };
+            watch.interest = Some(interest);
+        }
+        self.state.watch.interest
+    }
+
+    #[inline(never)]
+    pub(super) fn examine_write(&mut self, id: HeapId) {
+        if self.state.protects_modules {
+            return self.check_module_write(id);
+        }
+        let host = self.host;
+        let Some(interest) = self.interest() else {
+            return;
+        };
+        if let Some(scope) = interest.logging_try {
+            if id.index() < scope.index() || self.running_origin() == Some(FileOrigin::Package) {
+                host.note_outside_write(self, id);
+            } else {
+                self.flag_shared(id, Flags::WRITTEN_BESIDE_LOG);
+            }
+        }
+        match interest.boundary {
+            Some(boundary) if id.index() < boundary.index() => host.note_write(self, id),
+            Some(_) if interest.is_try => self.flag_shared(id, Flags::WRITTEN_BY_TRY),
+            _ => {}
+        }
+    }
+
+    fn flag_shared(&mut self, id: HeapId, flag: Flags) {
+        let node = self.node(id);
+        if id.index() < self.state.watch.entered_at && !node.has(flag) && node.is_data() {
+            self.heap.nodes.get_mut(id).set_flag(flag, true);
+        }
+    }
+
+    /// Returns the origin of the innermost function, unless a job of the engine is running.
+    pub fn running_origin(&self) -> Option<FileOrigin> {
+        Some(self.code.details(self.running_functions().next()?)?.origin)
+    }
+
+    /// Returns a weak collection for a change to the entry of `key`. Compilers keep private fields in such entries, so the
+    /// entry of a young key counts as a part of that key.
+    pub(crate) fn weak_node_mut(&mut self, collection: HeapId, key: HeapId) -> &mut HeapNode {
+        let is_watched = collection.index() < self.state.watch.below;
+        if !is_watched || self.state.protects_modules {
+            return self.node_mut(collection);
+        }
+        let boundary = self.interest().and_then(|it| it.boundary);
+        if boundary.is_none_or(|it| key.index() < it.index()) {
+            return self.node_mut(collection);
+        }
+        self.examine_write(key);
+        self.heap.nodes.get_mut(collection)
+    }
+
+    /// Records a write to a module object by the script's own code. Built-ins write to regular expressions and lazy
+    /// functions when a script merely reads them.
+    fn check_module_write(&mut self, id: HeapId) {
+        let node = self.node(id);
+        let is_shared = (id.index() as usize) < self.heap.nodes.base().nodes.len()
+            && node.class != Class::RegExp
+            && !node.has(Flags::LAZY);
+        let details = self.code.details(self.frame.code.index);
+        if is_shared && details.is_some_and(|details| details.origin == FileOrigin::Script) {
+            let sites = self.call_sites();
+            self.state.rare().violation.get_or_insert(sites);
+        }
+    }
+}

@@ -1,0 +1,38 @@
+// Keeps another try from repeating the changes that a try has made to older data. `vm/src/tasks/turn/changes.rs` records them.
+
+import { quiescence, scheduler } from "../tasks.ts";
+import type { Verdict } from "./failures.ts";
+import type { Try } from "./records.ts";
+
+function checkChanges(current: Try): void {
+  scheduler("checkChanges", current, current.step.source ?? current.step.body);
+}
+
+/** Completes `changedAt` in the turn in which a try has failed, while it can still return to its request. */
+export function noteChanges(current: Try, verdict: Verdict): void {
+  if (verdict === "restart") {
+    // Only a stream must begin again. Otherwise the function may have used the old value, or another message the new one.
+    if (current.assignedAt && current.changedAt === null) current.changedAt = current.assignedAt;
+    if (current.needsLibraryChanges) scheduler("closeUndoLog", current);
+  }
+  checkChanges(current);
+}
+
+/** Prepares the next try, unless that needs a decision or may repeat changes. Returns whether it has undone any. */
+export async function undoLibraryChanges(current: Try): Promise<boolean> {
+  if (!current.undoLog) return false;
+  // The `finally` blocks of the cancelled try must not run after the undo.
+  await quiescence();
+  checkChanges(current);
+  return current.changedAt === null && scheduler("applyUndoLog", current);
+}
+
+/** Records the changes that remain of a try, for the next one and for the retry of a dead letter. */
+export function keepChanges(current: Try): void {
+  if (current.undoLog) scheduler("closeUndoLog", current);
+  const { step: { writes }, journal, last, changedAt, libraryChangeAt } = current;
+  if (writes && libraryChangeAt) writes.libraryChangeAt ??= libraryChangeAt;
+  if (!changedAt) return;
+  journal.changedAt = changedAt;
+  if (writes?.hasChangedState) writes.change = { at: changedAt, precedesWrite: last?.isRead === false };
+}

@@ -1,0 +1,111 @@
+//! Reads and writes the record of a try. `runtime/api/retries/records.ts` describes its properties.
+
+use crate::tasks::turn::tries::property;
+use crate::tasks::turn::writes::scopes_from;
+use js::data::value::HeapId;
+use js::image::layout::scope;
+use js::image::{Attributes, Class, HeapNode, Slot};
+use js::machine::Machine;
+
+const CHANGED_AT: &str = "changedAt";
+pub(super) const ASSIGNED_AT: &str = "assignedAt";
+pub(super) const LIBRARY_CHANGE_AT: &str = "libraryChangeAt";
+pub(super) const WRITES: &str = "writes";
+/// Lists the nodes and keys that a try has reset.
+const RESET: &str = "reset";
+/// The number of slots that a try can make its own.
+const RESETS_MAX: usize = 16;
+
+/// One execution of a step's function.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Try {
+    pub(super) scope: HeapId,
+    pub(super) record: HeapId,
+}
+
+impl Try {
+    pub(super) fn of(machine: &Machine<'_>, record: HeapId) -> Option<Try> {
+        let scope = property(machine, record, "scope")?.as_node()?;
+        Some(Try { scope, record })
+    }
+
+    /// Iterates over the tries around a scope, innermost first. Those of earlier releases record no changes.
+    pub(super) fn around<'m>(
+        machine: &'m Machine<'_>,
+        first: Option<HeapId>,
+    ) -> impl Iterator<Item = Try> + 'm {
+        scopes_from(machine, first).filter_map(|id| {
+            let task = machine.node(id).slot(scope::TASK).as_node()?;
+            let record = property(machine, task, "attempt")?.as_node()?;
+            property(machine, record, CHANGED_AT)?;
+            // A saga or an item of `forEach` inside a step has the same record, in a younger scope.
+            Try::of(machine, record).filter(|it| it.scope == id)
+        })
+    }
+
+    pub(super) fn is_younger_than(self, index: u32) -> bool {
+        index < self.scope.index()
+    }
+
+    pub(super) fn node(self, machine: &Machine<'_>, name: &str) -> Option<HeapId> {
+        property(machine, self.record, name)?.as_node()
+    }
+
+    /// Returns whether a change would be its first, and has not been allowed.
+    pub(super) fn is_unchanged(self, machine: &Machine<'_>) -> bool {
+        property(machine, self.record, CHANGED_AT) == Some(&Slot::Null)
+    }
+
+    pub(super) fn note_change(self, machine: &mut Machine<'_>, location: Slot) {
+        if self.is_unchanged(machine) {
+            set(machine, self.record, CHANGED_AT, location);
+        }
+    }
+
+    /// Returns the nodes and keys to which it has assigned a literal that no condition can skip.
+    pub(super) fn resets(self, machine: &Machine<'_>) -> Vec<[Slot; 2]> {
+        let list = self.node(machine, RESET).map(|it| &machine.node(it).slots);
+        let slots = list.map_or(Vec::new(), |it| it.to_vec(0..it.len()));
+        slots.as_chunks().0.to_vec()
+    }
+
+    pub(super) fn has_reset(self, machine: &Machine<'_>, target: HeapId, key: &Slot) -> bool {
+        let resets = self.resets(machine);
+        (resets.iter()).any(|it| it[0].reference() == Some(target) && it[1] == *key)
+    }
+
+    pub(super) fn add_reset(self, machine: &mut Machine<'_>, target: HeapId, key: &Slot) {
+        if self.resets(machine).len() < RESETS_MAX && !self.has_reset(machine, target, key) {
+            let entry = [reference_to(machine, target), key.clone()];
+            self.append(machine, RESET, entry);
+        }
+    }
+
+    /// Adds slots to one of its lists, which the first call creates.
+    pub(super) fn append<const N: usize>(
+        self,
+        machine: &mut Machine<'_>,
+        name: &str,
+        slots: [Slot; N],
+    ) {
+        if let Some(list) = self.node(machine, name) {
+            return machine.heap.nodes.get_mut(list).slots.append(slots.into());
+        }
+        let list = HeapNode::internal(Class::Record, slots);
+        let list = machine.heap.nodes.add(list, false);
+        set(machine, self.record, name, Slot::Node(list));
+    }
+}
+
+pub(super) fn reference_to(machine: &Machine<'_>, id: HeapId) -> Slot {
+    match machine.node(id).class {
+        Class::Variable => Slot::Variable(id),
+        _ => Slot::Node(id),
+    }
+}
+
+/// Bypasses `Machine::node_mut`, which has called this module.
+pub(super) fn set(machine: &mut Machine<'_>, record: HeapId, name: &str, value: Slot) {
+    let properties = &mut machine.heap.nodes.get_mut(record).properties;
+    properties.insert(&name.into(), value, Attributes::ALL);
+}

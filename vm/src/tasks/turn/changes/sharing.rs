@@ -1,0 +1,154 @@
+//! Finds writes to data that is younger than a try, but shared with other code.
+//!
+//! Another method may replace a list to which the try then appends, or append to a list that a package has created during the try.
+//! The write barrier only flags such nodes. Whether they are shared is determined here, if the function is about to run again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::authors::{creator_of, is_of_runtime};
+use super::records::Try;
+use super::undo_log::{self, Original};
+use js::bytecode::standard::FileOrigin;
+use js::data::FunctionIndex;
+use js::data::value::HeapId;
+use js::image::{Class, Entries, Flags, HeapNode, Intrinsic, Slot};
+use js::machine::Machine;
+
+/// A walk over the data that scripts and packages can reach. It stays out of the records of the runtime, which lead to every step.
+struct Walk<'m, 'p> {
+    machine: &'m Machine<'p>,
+    /// The nodes that are read from their copies in the undo log.
+    replaced: BTreeMap<u32, HeapId>,
+    /// Older nodes are not entered, and count as reached.
+    first: u32,
+    seen: BTreeSet<u32>,
+    unread: Vec<HeapId>,
+    /// The values of weak entries, by the key that has not been reached yet.
+    weak: BTreeMap<u32, Vec<HeapId>>,
+    owner: Try,
+}
+
+impl<'m, 'p> Walk<'m, 'p> {
+    fn new(machine: &'m Machine<'p>, owner: Try, first: u32) -> Self {
+        Walk {
+            machine,
+            replaced: BTreeMap::new(),
+            first,
+            seen: BTreeSet::new(),
+            unread: Vec::new(),
+            weak: BTreeMap::new(),
+            owner,
+        }
+    }
+
+    fn read(&mut self, id: HeapId) {
+        let copy = self.replaced.get(&id.index());
+        let node = self.machine.node(copy.copied().unwrap_or(id));
+        if node.is_weak() {
+            return self.read_weak(node);
+        }
+        let is_open = match node.class {
+            Class::Closure => !is_of_runtime(self.machine, FunctionIndex(node.word)),
+            Class::Accessor | Class::Bound | Class::Proxy => true,
+            Class::TypedArray | Class::DataView => true,
+            _ => node.is_data() && !node.is_part_of_stream(),
+        };
+        if is_open {
+            node.for_each_reference(|it| self.unread.push(it));
+        }
+    }
+
+    fn read_weak(&mut self, collection: &HeapNode) {
+        for entry in collection.entries().into_iter().flat_map(Entries::iter) {
+            let key = entry.key.reference().map_or(0, HeapId::index);
+            if key < self.first || self.seen.contains(&key) {
+                self.unread.extend(entry.value.reference());
+            } else {
+                let values = self.weak.entry(key).or_default();
+                values.extend(entry.value.reference());
+            }
+        }
+    }
+
+    /// Returns whether it reaches data with this flag that is younger than the try.
+    fn finds(&mut self, flag: Flags) -> bool {
+        while let Some(id) = self.unread.pop() {
+            if id.index() < self.first || !self.seen.insert(id.index()) {
+                continue;
+            }
+            let node = self.machine.node(id);
+            if !self.owner.is_younger_than(id.index()) && node.is_data() && node.has(flag) {
+                return true;
+            }
+            self.unread
+                .extend(self.weak.remove(&id.index()).into_iter().flatten());
+            self.read(id);
+        }
+        false
+    }
+}
+
+/// The result of a search.
+pub(super) struct Finding<T> {
+    pub(super) found: Option<T>,
+    /// The number of nodes that it has visited.
+    pub(super) work: usize,
+}
+
+/// Finds a logged node to which the try has attached data that other code has modified since. An undo would lose that change.
+pub(super) fn used_by_others(machine: &Machine<'_>, owner: Try) -> Finding<Original> {
+    let mut walk = Walk::new(machine, owner, owner.scope.index());
+    let found = undo_log::originals(machine, owner).into_iter().find(|it| {
+        walk.read(it.target);
+        walk.finds(Flags::WRITTEN_BESIDE_LOG)
+    });
+    let work = walk.seen.len();
+    Finding { found, work }
+}
+
+/// Searches for young data that a try has written, and that its next try would find again. `roots` are the instance and the
+/// step's function, and `modified` the indices of the base nodes that the instance has written.
+pub(super) fn written_by_try(
+    machine: &Machine<'_>,
+    owner: Try,
+    roots: impl Iterator<Item = HeapId>,
+    modified: impl Iterator<Item = u32>,
+) -> Finding<()> {
+    let base = machine.heap.nodes.base();
+    let mut walk = Walk::new(machine, owner, base.nodes.len() as u32);
+    let originals = undo_log::originals(machine, owner).into_iter();
+    walk.replaced = originals.map(|it| (it.target.index(), it.copy)).collect();
+    // The next try replaces these values before it uses them.
+    for [target, key] in owner.resets(machine) {
+        let value = target.reference().and_then(|id| match key {
+            Slot::Null => machine.node(id).slot(0).reference(),
+            key => machine.node(id).properties.get(&key)?.value.reference(),
+        });
+        walk.seen.extend(value.map(HeapId::index));
+    }
+    walk.unread.extend(roots);
+    let variables = variables_outside_runtime(machine);
+    for index in modified {
+        let is_shared = match creator_of(machine, index) {
+            Some(origin) => origin != FileOrigin::Runtime,
+            None => variables.contains(&index) || index == Intrinsic::GlobalObject.id().index(),
+        };
+        if is_shared {
+            walk.read(HeapId::new(index, false));
+        }
+    }
+    let found = walk.finds(Flags::WRITTEN_BY_TRY).then_some(());
+    let work = walk.seen.len() + variables.len();
+    Finding { found, work }
+}
+
+fn variables_outside_runtime(machine: &Machine<'_>) -> BTreeSet<u32> {
+    let declared = machine.code.standard.iter().flat_map(|it| &it.variables);
+    let is_runtime = |file: u32| {
+        (machine.code.sources.file(file as usize)).is_none_or(|(it, _)| it.is_runtime())
+    };
+    let variables = declared.zip(&machine.heap.nodes.base().variables);
+    let outside = variables.filter(|(declared, _)| !is_runtime(declared.file));
+    let nodes = outside.filter_map(|(_, it)| it.reference());
+    nodes.map(HeapId::index).collect()
+}
