@@ -1,6 +1,7 @@
 //! The HTTP client of the command line. It uses only the public API, and returns error responses as [`Problem`].
 
 mod events;
+mod redirects;
 mod startup;
 mod waits;
 
@@ -110,10 +111,14 @@ impl Client {
                 arguments.authority.as_ref(),
             ))
             .proxy(proxy)
-            .middleware(with_token)
-            .build();
+            .middleware(with_token);
+        let config = if redirects::is_loopback(&arguments.url) {
+            config.max_redirects(0)
+        } else {
+            config
+        };
         Client {
-            agent: config.into(),
+            agent: config.build().into(),
             url: arguments.url.trim_end_matches('/').to_owned(),
             namespace: arguments.namespace.clone(),
             preference: waits::SHORT_WAIT,
@@ -131,7 +136,8 @@ impl Client {
 
     /// Fetches `/metrics`.
     pub fn metrics(&self) -> anyhow::Result<String> {
-        let sent = self.agent.get(format!("{}/metrics", self.url)).call();
+        let address = format!("{}/metrics", self.url);
+        let sent = redirects::send(&|url| self.agent.get(url).call(), &address);
         let mut response = sent.map_err(|error| self.unreachable(&error))?;
         if response.status().is_success() {
             Ok(response.body_mut().read_to_string()?)

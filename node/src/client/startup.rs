@@ -8,6 +8,7 @@ use api::Problem;
 use ureq::Body;
 use ureq::http::Response;
 
+use super::redirects::{self, Request};
 use super::{Client, problem};
 
 /// How long a node may take to open its port. Each command without a node fails after this time.
@@ -18,9 +19,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Only a command's first request waits. Later failures are not those of a start.
 static HAS_SENT: AtomicBool = AtomicBool::new(false);
-
-/// Sends a request to a URL.
-type Request<'a> = &'a dyn Fn(&str) -> Result<Response<Body>, ureq::Error>;
 
 impl Client {
     /// Returns the successful response to a request for `path`. Repeats only a request that no node has processed.
@@ -57,7 +55,7 @@ impl Client {
         };
         let mut has_reported = false;
         loop {
-            let (error, limit) = match request(&address) {
+            let (error, limit) = match redirects::send(request, &address) {
                 Ok(response) if response.status().is_success() => return Ok(response),
                 Ok(mut response) => {
                     let error = problem(&mut response);

@@ -4,11 +4,13 @@ import asyncio
 import builtins
 import contextvars
 import functools
+import socket
 import sys
 import threading
 import time
 from typing import Annotated
 
+import httpx
 import pytest
 from pydantic import BaseModel
 from support import PATIENCE, chunks_of, eventually, start_call, unique, wait_until
@@ -283,3 +285,14 @@ def test_heartbeats_keep_a_long_handler_from_being_retried(env, service, call):
     service.handler(lambda ctx: ctx.sleep(35), name="slow")
     assert "value" in call("slow")
     assert len(env.requests(service)) == 1
+
+
+def test_a_process_that_other_machines_can_reach_follows_the_redirect_of_an_unsecured_node(env, service, connect):
+    @service.handler
+    def double(text: str) -> str:
+        return text * 2
+
+    with socket.create_server(("", 0)):
+        assert httpx.get(f"{env.url}/v1/whoami", trust_env=False).status_code == 307
+        env.serve(service)
+        assert start_call(connect(env.url), service, "double", "a" * 300_000).result(timeout=PATIENCE) == "a" * 600_000

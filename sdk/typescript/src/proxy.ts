@@ -21,6 +21,10 @@ export function proxyFor(url: URL, option: string | false | undefined): URL | un
   throw new TroupeError("E-setting", `the proxy for ${url.origin} is not an http or https URL`, { hint });
 }
 
+export function isLoopback(url: URL): boolean {
+  return LOOPBACK.some(pattern => matches(url, pattern));
+}
+
 function variable(name: string): string {
   return (process.env[name] || process.env[name.toUpperCase()] || "").trim();
 }

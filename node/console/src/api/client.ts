@@ -60,16 +60,20 @@ export function resolvePath(path: string, params: Record<string, unknown> = {}):
 
 async function send(request: Request, token: string | null): Promise<Response> {
   if (token) request.headers.set("Authorization", `Bearer ${token}`);
+  let response: Response;
   try {
-    const response = await fetch(request);
-    reachable.set(true);
-    return response;
+    response = await fetch(request, { redirect: "manual" });
   } catch (error) {
     if (request.signal.aborted) throw error;
     reachable.set(false);
     const hint = request.method === "GET" ? undefined : "The request may have been applied. Check before repeating it.";
     throw localError(0, "Cannot reach the node", `${location.host} did not respond.`, hint);
   }
+  reachable.set(true);
+  // An unsecured node begins to redirect when the browser connects to another machine, and a proxy when its login expires.
+  if (response.type === "opaqueredirect")
+    throw localError(307, "Redirected", "The request was not applied.", "Reload the page.");
+  return response;
 }
 
 /** Sends a request with the tab's token. Status 401 means that nothing was applied, so a renewed token gets a try. */

@@ -2,20 +2,28 @@
 //!
 //! Such a node trusts its clients because only its own machine can reach its loopback address. A proxy on that machine
 //! connects from the same address on behalf of anyone, so a forwarded request reaches only the routes that carry their
-//! own proof: callbacks, webhooks and the live socket.
+//! own proof: callbacks, webhooks and the live socket. A client that may or may not be a proxy is redirected to an address that
+//! only this machine has.
 
 #[cfg(target_os = "linux")]
-mod accounts;
+mod clients;
+mod direct_address;
+#[cfg(target_os = "linux")]
+mod processes;
+#[cfg(target_os = "linux")]
+mod sockets;
 
-use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::{fmt, io};
 
 use api::Problem;
 use axum::http::{HeaderName, Method, Request, Version, header};
-use tokio::net::TcpStream;
+use axum::response::{IntoResponse, Response};
+use tokio::net::{TcpListener, TcpStream};
 
 use super::origin::name_of;
+use super::problems;
 
 /// The headers with which proxies, tunnels and CDNs identify themselves or their client.
 const PROXY_HEADERS: [&str; 10] = [
@@ -57,6 +65,10 @@ pub(super) enum Forwarded {
     Account(u32),
     /// The client has closed its socket, or is in another network namespace, so its account is unknown.
     NoAccount,
+    /// A tunnel that only passes bytes looks like an application with other connections. Only the latter can follow a redirect.
+    Reachable {
+        direct_address: SocketAddr,
+    },
 }
 
 impl fmt::Display for Forwarded {
@@ -69,18 +81,16 @@ impl fmt::Display for Forwarded {
                 write!(out, "its client runs as another user, with id {user}")
             }
             Forwarded::NoAccount => write!(out, "no process of this machine holds its connection"),
+            Forwarded::Reachable { .. } => write!(out, "other machines may reach its process"),
         }
     }
 }
 
 impl Trust {
-    /// Returns the evidence that applies to all requests of a connection. The server adds it to their extensions.
-    pub(super) fn forwarded_connection(&self, stream: &TcpStream) -> Option<Forwarded> {
-        match self {
-            #[cfg(target_os = "linux")]
-            Trust::LocalClients { .. } => accounts::foreign_client(stream),
-            _ => None,
-        }
+    /// Listens on the direct address, if the node needs one.
+    pub(super) fn bind_direct_address(&self, main: SocketAddr) -> io::Result<Option<TcpListener>> {
+        let is_needed = cfg!(target_os = "linux") && matches!(self, Trust::LocalClients { .. });
+        is_needed.then(|| direct_address::bind(main)).transpose()
     }
 
     /// Returns the evidence if the node trusts only local clients, and the request has come through a proxy.
@@ -111,17 +121,58 @@ impl Trust {
         !matches!(self, Trust::Nobody) && self.forwarded(request).is_none()
     }
 
-    /// Returns the error for a forwarded request to a route that relies on the trust in local clients.
-    pub(super) fn refusal<B>(&self, request: &Request<B>) -> Option<Problem> {
+    /// Returns the response to a forwarded request for a route that relies on the trust in local clients.
+    pub(super) fn refusal<B>(&self, request: &Request<B>) -> Option<Response> {
         let forwarded = self.forwarded(request)?;
         let is_allowed = carries_own_proof(request.method(), request.uri().path());
+        let consequence = "it answers only callbacks, webhooks and the live socket there";
         (!is_allowed).then(|| {
-            forwarded.problem("it answers only callbacks, webhooks and the live socket there")
+            (forwarded.redirect(request))
+                .unwrap_or_else(|| problems::response(&forwarded.problem(consequence)))
         })
     }
 }
 
 impl Forwarded {
+    /// Returns the evidence that applies to all requests of a connection to a node with a direct address. The server adds it to
+    /// their extensions.
+    #[cfg(target_os = "linux")]
+    pub(super) async fn of_connection(
+        stream: &TcpStream,
+        direct_address: SocketAddr,
+    ) -> Option<Forwarded> {
+        let (Ok(client), Ok(node)) = (stream.peer_addr(), stream.local_addr()) else {
+            return Some(Forwarded::NoAccount);
+        };
+        let foreign = clients::foreign_user(client, node);
+        if foreign.is_some() || node == direct_address {
+            return foreign;
+        }
+        let check = tokio::task::spawn_blocking(move || clients::is_isolated(client, node));
+        let is_isolated = check.await.unwrap_or(false);
+        (!is_isolated).then_some(Forwarded::Reachable { direct_address })
+    }
+
+    /// Sends a client that may be local to the direct address.
+    pub(super) fn redirect<B>(&self, request: &Request<B>) -> Option<Response> {
+        let Forwarded::Reachable { direct_address } = self else {
+            return None;
+        };
+        let is_upgrade = request.headers().contains_key(header::UPGRADE);
+        let scheme = if is_upgrade { "ws" } else { "http" };
+        let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
+        let location = format!("{scheme}://{direct_address}{target}");
+        let detail = format!(
+            "the request may have come through a tunnel ({self}); this node has no access rules, so it answers \
+             such a client only at http://{direct_address}"
+        );
+        let problem = Problem::new(307, "E-unsecured", "request redirected", detail).with_hint(
+            "on the node's machine, follow the redirect or update the SDK; from another machine, the node needs \
+             --secrets, or --open to give full access to everyone who can reach the tunnel",
+        );
+        Some(([(header::LOCATION, location)], problems::response(&problem)).into_response())
+    }
+
     /// Returns the error for this request. `consequence` continues a sentence about the node.
     pub(super) fn problem(&self, consequence: &str) -> Problem {
         let detail = format!(

@@ -34,7 +34,6 @@ use tokio::task::{JoinHandle, JoinSet};
 use super::forwarding::{Forwarded, Trust};
 use super::origin::{self, Hosts};
 use super::preferences::preference;
-use super::problems;
 use super::tls::{self, Encryption};
 pub use responses::ResponseCounts;
 use slots::{Slot, Slots};
@@ -69,9 +68,15 @@ impl Server {
     /// Serves a router on a bound listener.
     pub(super) fn serve(listener: TcpListener, service: Service) -> std::io::Result<Server> {
         let address = listener.local_addr()?;
+        let direct = service.trust.bind_direct_address(address)?;
+        let listeners = Listeners {
+            direct_address: direct.as_ref().map(TcpListener::local_addr).transpose()?,
+            main: listener,
+            direct,
+        };
         let (stop, stopped) = watch::channel(false);
         let slots = Slots::new(slots::raise_descriptor_limit());
-        let task = tokio::spawn(accept(listener, service, slots, stopped));
+        let task = tokio::spawn(accept(listeners, service, slots, stopped));
         Ok(Server {
             address,
             stop,
@@ -108,8 +113,27 @@ pub(super) struct Service {
     pub responses: Arc<ResponseCounts>,
 }
 
+struct Listeners {
+    main: TcpListener,
+    /// Only an unsecured node has these.
+    direct: Option<TcpListener>,
+    direct_address: Option<SocketAddr>,
+}
+
+impl Listeners {
+    async fn accept(&self) -> std::io::Result<(TcpStream, SocketAddr)> {
+        let Some(direct) = &self.direct else {
+            return self.main.accept().await;
+        };
+        tokio::select! {
+            accepted = self.main.accept() => accepted,
+            accepted = direct.accept() => accepted,
+        }
+    }
+}
+
 async fn accept(
-    listener: TcpListener,
+    listeners: Listeners,
     service: Service,
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
@@ -118,7 +142,7 @@ async fn accept(
     loop {
         let next = async {
             let slot = slots.next().await;
-            (slot, listener.accept().await)
+            (slot, listeners.accept().await)
         };
         let (slot, accepted) = tokio::select! {
             next = next => next,
@@ -131,6 +155,7 @@ async fn accept(
                 let slot = Arc::new(slot);
                 let served = Box::pin(serve(
                     stream,
+                    listeners.direct_address,
                     Arc::clone(&slot),
                     service.clone(),
                     stopped.clone(),
@@ -149,7 +174,7 @@ async fn accept(
             }
         }
     }
-    drop(listener);
+    drop(listeners);
     while connections.join_next().await.is_some() {}
 }
 
@@ -160,6 +185,7 @@ async fn stop_signal(stopped: &mut watch::Receiver<bool>) {
 
 async fn serve(
     stream: TcpStream,
+    direct_address: Option<SocketAddr>,
     slot: Arc<Slot>,
     mut service: Service,
     stopped: watch::Receiver<bool>,
@@ -167,7 +193,11 @@ async fn serve(
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
-    let forwarded = service.trust.forwarded_connection(&stream);
+    let forwarded = match direct_address {
+        #[cfg(target_os = "linux")]
+        Some(direct_address) => Forwarded::of_connection(&stream, direct_address).await,
+        _ => None,
+    };
     let encryption = service.encryption.take();
     let acceptor = encryption
         .as_ref()
@@ -213,8 +243,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         let id = request.headers().get(&REQUEST_ID);
         let id = id.filter(|id| id.len() <= REQUEST_ID_BYTES_MAX).cloned();
         let rejection = if own.admit(&request) {
-            origin::rejection(hosts, &request)
-                .or_else(|| Some(problems::response(&trust.refusal(&request)?)))
+            origin::rejection(hosts, &request).or_else(|| trust.refusal(&request))
         } else {
             Some(unread_responses::busy("this node has too many connections"))
         };

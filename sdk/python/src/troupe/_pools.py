@@ -23,6 +23,8 @@ def _options(cluster: Cluster) -> dict[str, Any]:
         # Each wait holds a connection, so a limit would let waits starve the writes that end them.
         "limits": httpx.Limits(max_connections=None, max_keepalive_connections=32),
         "mounts": {f"all://{httpx.URL(url).netloc.decode()}": None for url in cluster.urls if is_loopback(url)},
+        # The address to which a local node redirects must not go to a proxy either.
+        "trust_env": not all(map(is_loopback, cluster.urls)),
     }
 
 

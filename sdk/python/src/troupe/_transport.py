@@ -1,6 +1,8 @@
 """Performs the steps of operations with httpx, either synchronously or asynchronously."""
 
 import asyncio
+import contextlib
+import dataclasses
 import ssl
 import sys
 import time
@@ -10,7 +12,7 @@ from typing import Any, cast
 import httpx
 
 from troupe import _forks
-from troupe._cluster import CONNECT_SECONDS, Cluster
+from troupe._cluster import CONNECT_SECONDS, Cluster, is_loopback
 from troupe._errors import InvalidValue
 from troupe._pools import LoopPool, Pool, advance, closer, inherited
 from troupe._steps import REQUEST_ID, Emit, Failure, Operation, Read, Response, Send, Sleep, Step
@@ -31,6 +33,25 @@ def _request(http: httpx.Client | httpx.AsyncClient, step: Send) -> httpx.Reques
 
 def _failure(error: Exception) -> Failure:
     return Failure(str(error) or type(error).__name__, not isinstance(error, _BEFORE_SENDING), cause=error)
+
+
+def _redirected(step: Send, result: Response | Failure) -> Send | None:
+    """An unsecured node sends a client to a second loopback address, to see that it runs on the node's machine.
+
+    Any other redirect is an error, because it could take credentials elsewhere.
+    """
+    if isinstance(result, Failure) or result.status != 307:
+        return None
+    location = result.headers.get("location", "")
+    with contextlib.suppress(ValueError):
+        if is_loopback(step.url) and is_loopback(location):
+            return dataclasses.replace(step, url=location)
+    return None
+
+
+def _after_redirect(redirect: Response | Failure, result: Response | Failure) -> Response | Failure:
+    """Through a tunnel, that address is unreachable, and the redirect explains why."""
+    return redirect if isinstance(result, Failure) and not result.was_sent else result
 
 
 def _is_mismatched(step: Send, response: httpx.Response) -> bool:
@@ -94,16 +115,22 @@ class _Channel:
         self._chunks: Iterator[bytes] | None = None
 
     def perform(self, step: Step) -> Response | Failure | bytes | None:
-        try:
-            if isinstance(step, Send):
-                return self._send(step)
-            if isinstance(step, Read) and self._chunks and self._pool.process == _forks.process():
+        if isinstance(step, Send):
+            result = self._attempt(step)
+            direct = _redirected(step, result)
+            return _after_redirect(result, self._attempt(direct)) if direct else result
+        if isinstance(step, Read) and self._chunks and self._pool.process == _forks.process():
+            with contextlib.suppress(*_NETWORK_ERRORS):
                 return next(self._chunks, None)
-        except _NETWORK_ERRORS as error:
-            return _failure(error) if isinstance(step, Send) else None
         if isinstance(step, Sleep):
             time.sleep(step.seconds)
         return None
+
+    def _attempt(self, step: Send) -> Response | Failure:
+        try:
+            return self._send(step)
+        except _NETWORK_ERRORS as error:
+            return _failure(error)
 
     def _send(self, step: Send) -> Response | Failure:
         self.close()
@@ -219,16 +246,22 @@ class _AsyncChannel:
             return False
 
     async def perform(self, step: Step) -> Response | Failure | bytes | None:
-        try:
-            if isinstance(step, Send):
-                return await self._send(step)
-            if isinstance(step, Read) and self._chunks and self._is_local():
+        if isinstance(step, Send):
+            result = await self._attempt(step)
+            direct = _redirected(step, result)
+            return _after_redirect(result, await self._attempt(direct)) if direct else result
+        if isinstance(step, Read) and self._chunks and self._is_local():
+            with contextlib.suppress(*_NETWORK_ERRORS):
                 return await anext(self._chunks, None)
-        except _NETWORK_ERRORS as error:
-            return _failure(error) if isinstance(step, Send) else None
         if isinstance(step, Sleep):
             await asyncio.sleep(step.seconds)
         return None
+
+    async def _attempt(self, step: Send) -> Response | Failure:
+        try:
+            return await self._send(step)
+        except _NETWORK_ERRORS as error:
+            return _failure(error)
 
     async def _send(self, step: Send) -> Response | Failure:
         await self.close()

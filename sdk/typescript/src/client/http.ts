@@ -6,6 +6,7 @@ import https from "node:https";
 import { clearTimeout, setTimeout } from "../clock.js";
 import type { Cluster } from "../cluster.js";
 import { Proxies } from "../proxy.js";
+import { directAddress } from "../redirect.js";
 
 const CONNECT_MS = 5000;
 /** Below the 60 seconds after which a node closes an idle connection. */
@@ -41,9 +42,25 @@ export class Connections {
     const { url, path } = attempt;
     const secure = url.protocol === "https:";
     const proxy = this.#cluster.proxies.get(url);
-    if (!proxy) return send(attempt, { agent: secure ? this.#secure : this.#plain });
+    if (!proxy) return this.#redirect(attempt, await send(attempt, { agent: secure ? this.#secure : this.#plain }));
     // Outside a tunnel, the keys `.` and `..` would be removed from the path.
     return send(attempt, await this.#proxies.options(url, proxy, secure || /\/\.\.?([/?]|$)/.test(path)));
+  }
+
+  /** If the direct address refuses the connection, as through a tunnel, the redirect's body explains why. */
+  async #redirect(attempt: Attempt, response: http.IncomingMessage): Promise<http.IncomingMessage> {
+    const url = directAddress(attempt.url, response);
+    if (!url) return response;
+    const direct = { ...attempt, url, sent: false };
+    try {
+      const answer = await send(direct, { agent: this.#plain });
+      response.resume();
+      return answer;
+    } catch (error) {
+      if (!direct.sent) return response;
+      response.resume();
+      throw error;
+    }
   }
 
   close(): void {

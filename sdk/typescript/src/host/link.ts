@@ -5,6 +5,7 @@ import { clearInterval, clearTimeout, now, pause, setImmediate, setInterval, set
 import { backoffMs, segment, type Cluster } from "../cluster.js";
 import { TroupeError, connectionError, messageOf, responseError } from "../errors.js";
 import { Proxies } from "../proxy.js";
+import { directAddress } from "../redirect.js";
 import { parseFrame, type Frame } from "./frames.js";
 
 const HANDSHAKE_MS = 10_000;
@@ -135,9 +136,19 @@ export class Link {
         perMessageDeflate: false,
         ...(proxy && ((await proxies.options(url, proxy, true)) as object)),
       };
-      this.#closing.signal.throwIfAborted();
-      this.#socket = new WebSocket(url.origin.replace("http", "ws") + this.#cluster.path(url, route), options);
+      const open = (address: URL): WebSocket => {
+        this.#closing.signal.throwIfAborted();
+        return new WebSocket(address.origin.replace("http", "ws") + this.#cluster.path(url, route), options);
+      };
+      const redirect: { to?: URL | undefined } = {};
+      this.#socket = open(url).on("unexpected-response", (_, response) => (redirect.to = directAddress(url, response)));
       error = await this.#serve(this.#socket, url);
+      if (redirect.to) {
+        this.#socket = open(redirect.to);
+        const reason = await this.#serve(this.#socket, url);
+        // Through a tunnel, the direct address is unreachable, and the redirect explains why.
+        if (this.#everWelcomed || reason.status !== undefined) error = reason;
+      }
     } catch (cause) {
       error = cause instanceof TroupeError ? cause : connectionError(url, cause);
     }

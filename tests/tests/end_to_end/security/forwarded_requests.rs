@@ -1,7 +1,12 @@
 //! Tests what an unsecured node answers through a proxy or a tunnel. The SDK's tests cover the live socket.
 
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
+use std::process::{Child, Command, Stdio};
+
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, HttpClient, Options, Response};
+use tests::cluster::{Cluster, HttpClient, Options, Response, troupe_binary};
 use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
@@ -20,6 +25,57 @@ export const Inbox = actor(class {
 export const Export = workflow(async (url: string) =>
   call("Http", { url, method: "POST", body: {}, webhook: "notify" }, { timeout: "1h" }));
 "#;
+
+/// Passes the bytes of one connection on, as `socat` does. With `fork`, a child without the listener does that.
+const RELAY: &str = r#"
+import os, select, socket, sys
+host, target, mode = sys.argv[1:]
+listener = socket.create_server((host, 0))
+print(listener.getsockname()[1], flush=True)
+client, _ = listener.accept()
+if mode == "fork":
+    if os.fork():
+        sys.exit(os.wait()[1])
+    listener.close()
+node = socket.create_connection(("127.0.0.1", int(target)))
+while data := (source := select.select([client, node], [], [])[0][0]).recv(65536):
+    (node if source is client else client).sendall(data)
+"#;
+
+struct Relay {
+    process: Child,
+    port: u16,
+}
+
+impl Relay {
+    fn start(host: &str, target: u16, mode: &str) -> Relay {
+        let mut command = Command::new("python3");
+        command.args(["-c", RELAY, host, &target.to_string(), mode]);
+        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        let port = lines.next().unwrap().unwrap().parse().unwrap();
+        Relay { process, port }
+    }
+
+    /// Sends the same bytes as a local client, and returns the response.
+    fn whoami(&self, node: u16) -> String {
+        let mut connection = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
+        let head = format!(
+            "GET /v1/whoami HTTP/1.1\r\nHost: 127.0.0.1:{node}\r\nConnection: close\r\n\r\n"
+        );
+        connection.write_all(head.as_bytes()).unwrap();
+        let mut response = String::new();
+        connection.read_to_string(&mut response).unwrap();
+        response
+    }
+}
+
+impl Drop for Relay {
+    fn drop(&mut self) {
+        self.process.kill().unwrap();
+        self.process.wait().unwrap();
+    }
+}
 
 fn start(settings: &str) -> Cluster {
     Cluster::single(&Options {
@@ -132,4 +188,49 @@ fn a_worker_that_fetches_its_own_node_counts_as_a_proxy() {
         &message,
     );
     assert_eq!(reply.expect(200).body, json!(403));
+}
+
+#[test]
+fn a_relay_that_other_machines_can_reach_gets_only_a_redirect() {
+    let cluster = start("");
+    let url = cluster.any().url();
+    let node: u16 = url.rsplit(':').next().unwrap().parse().unwrap();
+    let inner = Relay::start("127.0.0.1", node, "plain");
+    let exposed = [
+        Relay::start("0.0.0.0", node, "plain"),
+        Relay::start("0.0.0.0", node, "fork"),
+        Relay::start("0.0.0.0", inner.port, "plain"),
+    ];
+    for relay in &exposed {
+        let response = relay.whoami(node);
+        assert!(response.starts_with("HTTP/1.1 307"), "{response}");
+        let mut lines = response.lines();
+        let location = lines.find_map(|it| it.strip_prefix("location: ")).unwrap();
+        assert!(location.starts_with("http://127.") && !location.starts_with(&url));
+        let direct = HttpClient::new(location.strip_suffix("/v1/whoami").unwrap());
+        assert_eq!(direct.get("/v1/whoami").body["may"], json!(["admin"]));
+        get(&direct, "/v1/whoami", &PROXY).expect_problem(403, "E-unsecured");
+    }
+    let local = Relay::start("127.0.0.1", node, "plain").whoami(node);
+    assert!(local.starts_with("HTTP/1.1 200"), "{local}");
+}
+
+#[test]
+fn the_command_line_follows_that_redirect() {
+    let cluster = start("");
+    cluster.deploy(&[("shop.ts", SHOP)]);
+    let listener = OwnedFd::from(TcpListener::bind("0.0.0.0:0").unwrap());
+    let mut command = Command::new(troupe_binary());
+    command.args([
+        "call",
+        "Inbox/all",
+        "webhook",
+        "--url",
+        &cluster.any().url(),
+    ]);
+    let output = command.stdin(listener).output().unwrap();
+    drop(command);
+    assert!(output.status.success(), "{output:?}");
+    let inbox = cluster.any().http().get("/v1/workers/Inbox/instances/all");
+    assert!(inbox.text.contains(r#""count":1"#), "{}", inbox.text);
 }

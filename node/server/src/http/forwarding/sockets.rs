@@ -1,111 +1,115 @@
-//! Asks Linux which user owns the other end of a loopback connection. `sock_diag(7)` describes the messages.
+//! Asks Linux about the TCP sockets of this network namespace. `sock_diag(7)` describes the messages.
 
-use std::net::{IpAddr, SocketAddr};
-use std::sync::Once;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::os::fd::OwnedFd;
 
 use rustix::io::Errno;
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink};
-use tokio::net::TcpStream;
 
-use super::Forwarded;
-
+const NLMSG_DONE: u16 = 3;
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const NLM_F_REQUEST: u16 = 1;
+const NLM_F_DUMP: u16 = 0x300;
 const IPPROTO_TCP: u8 = 6;
+const TCP_TIME_WAIT: u8 = 6;
+const TCP_LISTEN: u8 = 10;
 const REQUEST_BYTES: u32 = 72;
+/// The most that the kernel puts into one datagram.
+const DATAGRAM_BYTES: usize = 32 << 10;
 
 /// The positions in a reply, which begins with the 16 bytes of `nlmsghdr`.
 const TYPE_AT: usize = 4;
 const ERROR_AT: usize = 16;
+const FAMILY_AT: usize = 16;
+const STATE_AT: usize = 17;
+const LOCAL_PORT_AT: usize = 20;
+const REMOTE_PORT_AT: usize = 22;
+const LOCAL_ADDRESS_AT: usize = 24;
+const REMOTE_ADDRESS_AT: usize = 40;
 const USER_AT: usize = 80;
 const INODE_AT: usize = 84;
 
-const ROOT: u32 = 0;
+/// Identifies a socket among the descriptors of a process.
+pub(super) type Inode = u32;
 
-/// Returns the evidence unless the client runs as the node's user, or as root, who can read the node's data anyway.
-pub(super) fn foreign_client(stream: &TcpStream) -> Option<Forwarded> {
-    client_other_than([rustix::process::geteuid().as_raw(), ROOT], stream)
+/// A socket that some process holds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Socket {
+    pub(super) local: SocketAddr,
+    /// `None` for a listener.
+    pub(super) remote: Option<SocketAddr>,
+    pub(super) user: u32,
+    pub(super) inode: Inode,
 }
 
-fn client_other_than(trusted: [u32; 2], stream: &TcpStream) -> Option<Forwarded> {
-    let (Ok(client), Ok(node)) = (stream.peer_addr(), stream.local_addr()) else {
-        return Some(Forwarded::NoAccount);
-    };
-    match owner(client, node) {
-        Ok(user) if trusted.contains(&user) => None,
-        Ok(user) => Some(Forwarded::Account(user)),
-        // The node's own end exists for certain, so a kernel that cannot find it cannot find any socket.
-        Err(_) if is_unsupported(owner(node, client)) => None,
-        Err(_) => Some(Forwarded::NoAccount),
-    }
-}
-
-fn is_unsupported(own_end: Result<u32, Errno>) -> bool {
-    static WARNING: Once = Once::new();
-    let Err(error) = own_end else {
-        return false;
-    };
-    if [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::NOBUFS].contains(&error) {
-        return false;
-    }
-    WARNING.call_once(|| {
-        tracing::warn!(%error, "the kernel does not name the users of sockets, so all local users have full access");
-    });
-    true
-}
-
-/// Returns the user of the TCP socket at `local` that is connected to `remote`.
-fn owner(local: SocketAddr, remote: SocketAddr) -> Result<u32, Errno> {
-    let socket = rustix::net::socket_with(
-        AddressFamily::NETLINK,
-        SocketType::DGRAM,
-        SocketFlags::CLOEXEC,
-        Some(netlink::SOCK_DIAG),
-    )?;
-    // The kernel answers within this call, so neither call blocks.
-    rustix::net::send(&socket, &request(local, remote), SendFlags::empty())?;
-    let mut reply = [0; 512];
-    rustix::net::recv(&socket, &mut reply[..], RecvFlags::DONTWAIT)?;
-    let bytes_at = |at: usize| [reply[at], reply[at + 1], reply[at + 2], reply[at + 3]];
-    if reply[TYPE_AT..TYPE_AT + 2] != SOCK_DIAG_BY_FAMILY.to_ne_bytes() {
-        let code = i32::from_ne_bytes(bytes_at(ERROR_AT));
-        return Err(if code < 0 {
-            Errno::from_raw_os_error(-code)
-        } else {
-            Errno::PROTO
-        });
-    }
-    // A socket that its process has closed is reported as root's.
-    if bytes_at(INODE_AT) == [0; 4] {
-        return Err(Errno::NOENT);
-    }
-    Ok(u32::from_ne_bytes(bytes_at(USER_AT)))
-}
-
-/// Encodes `nlmsghdr` and `inet_diag_req_v2`.
-fn request(local: SocketAddr, remote: SocketAddr) -> Vec<u8> {
+/// Returns the socket at `local` that is connected to `remote`.
+pub(super) fn find(local: SocketAddr, remote: SocketAddr) -> Result<Socket, Errno> {
     let family = if local.is_ipv4() {
         AddressFamily::INET
     } else {
         AddressFamily::INET6
     };
-    let (sequence_and_sender, all_states, any_interface, no_cookie) =
-        ([0; 8], [0xff; 4], [0; 4], [0xff; 8]);
-    [
+    let channel = ask(NLM_F_REQUEST, family, local, remote)?;
+    let mut reply = [0; 512];
+    // The kernel has answered within `ask`.
+    rustix::net::recv(&channel, &mut reply[..], RecvFlags::DONTWAIT)?;
+    parse(&reply)?.ok_or(Errno::NOENT)
+}
+
+/// Lists all sockets. This can take milliseconds.
+pub(super) fn all() -> Result<Vec<Socket>, Errno> {
+    let any = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    let mut sockets = Vec::new();
+    let mut datagram = vec![0; DATAGRAM_BYTES];
+    for family in [AddressFamily::INET, AddressFamily::INET6] {
+        let channel = ask(NLM_F_REQUEST | NLM_F_DUMP, family, any, any)?;
+        'family: loop {
+            let (length, _) = rustix::net::recv(&channel, &mut datagram[..], RecvFlags::empty())?;
+            let mut rest = &datagram[..length];
+            while !rest.is_empty() {
+                if u16::from_ne_bytes(field(rest, TYPE_AT)?) == NLMSG_DONE {
+                    break 'family;
+                }
+                sockets.extend(parse(rest)?);
+                let length = u32::from_ne_bytes(field(rest, 0)?).next_multiple_of(4);
+                rest = rest.get(length as usize..).unwrap_or_default();
+            }
+        }
+    }
+    Ok(sockets)
+}
+
+/// Sends `nlmsghdr` and `inet_diag_req_v2`.
+fn ask(
+    flags: u16,
+    family: AddressFamily,
+    local: SocketAddr,
+    remote: SocketAddr,
+) -> Result<OwnedFd, Errno> {
+    let states = !(1_u32 << TCP_TIME_WAIT);
+    let (sequence_and_sender, any_interface, no_cookie) = ([0; 8], [0; 4], [0xff; 8]);
+    let request = [
         &REQUEST_BYTES.to_ne_bytes()[..],
         &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
-        &NLM_F_REQUEST.to_ne_bytes(),
+        &flags.to_ne_bytes(),
         &sequence_and_sender,
         &[family.as_raw() as u8, IPPROTO_TCP, 0, 0],
-        &all_states,
+        &states.to_ne_bytes(),
         &local.port().to_be_bytes(),
         &remote.port().to_be_bytes(),
         &padded(local.ip()),
         &padded(remote.ip()),
         &any_interface,
         &no_cookie,
-    ]
-    .concat()
+    ];
+    let channel = rustix::net::socket_with(
+        AddressFamily::NETLINK,
+        SocketType::DGRAM,
+        SocketFlags::CLOEXEC,
+        Some(netlink::SOCK_DIAG),
+    )?;
+    rustix::net::send(&channel, &request.concat(), SendFlags::empty())?;
+    Ok(channel)
 }
 
 fn padded(address: IpAddr) -> [u8; 16] {
@@ -115,23 +119,34 @@ fn padded(address: IpAddr) -> [u8; 16] {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use tokio::net::TcpListener;
+fn field<const N: usize>(reply: &[u8], at: usize) -> Result<[u8; N], Errno> {
+    let bytes = reply.get(at..).and_then(<[u8]>::first_chunk);
+    bytes.copied().ok_or(Errno::PROTO)
+}
 
-    use super::*;
-
-    #[tokio::test]
-    async fn a_client_is_trusted_while_a_trusted_user_holds_its_socket() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let (stream, _) = listener.accept().await.unwrap();
-        let own = rustix::process::geteuid().as_raw();
-
-        assert_eq!(foreign_client(&stream), None);
-        let to_others = client_other_than([own + 1, own + 2], &stream);
-        assert_eq!(to_others, Some(Forwarded::Account(own)));
-        drop(client);
-        assert_eq!(foreign_client(&stream), Some(Forwarded::NoAccount));
+/// Reads `inet_diag_msg`. Returns `None` for a socket that its process has closed or not yet accepted, which is reported as root's.
+fn parse(reply: &[u8]) -> Result<Option<Socket>, Errno> {
+    if u16::from_ne_bytes(field(reply, TYPE_AT)?) != SOCK_DIAG_BY_FAMILY {
+        return Err(match i32::from_ne_bytes(field(reply, ERROR_AT)?) {
+            code @ ..0 => Errno::from_raw_os_error(-code),
+            _ => Errno::PROTO,
+        });
     }
+    let is_ipv4 = field(reply, FAMILY_AT)? == [AddressFamily::INET.as_raw() as u8];
+    let address = |address_at: usize, port_at: usize| -> Result<SocketAddr, Errno> {
+        let address = if is_ipv4 {
+            IpAddr::from(field::<4>(reply, address_at)?)
+        } else {
+            IpAddr::from(field::<16>(reply, address_at)?).to_canonical()
+        };
+        Ok((address, u16::from_be_bytes(field(reply, port_at)?)).into())
+    };
+    let is_listener = field(reply, STATE_AT)? == [TCP_LISTEN];
+    let socket = Socket {
+        local: address(LOCAL_ADDRESS_AT, LOCAL_PORT_AT)?,
+        remote: Some(address(REMOTE_ADDRESS_AT, REMOTE_PORT_AT)?).filter(|_| !is_listener),
+        user: u32::from_ne_bytes(field(reply, USER_AT)?),
+        inode: u32::from_ne_bytes(field(reply, INODE_AT)?),
+    };
+    Ok((socket.inode != 0).then_some(socket))
 }

@@ -31,6 +31,7 @@ pub(in crate::http) async fn post(
 ) -> Result<Json<WebhookReceipt>, Response> {
     let name = path.get("webhook");
     let forwarded = context.trust.forwarded(&request);
+    let redirect = forwarded.as_ref().and_then(|it| it.redirect(&request));
     let (parts, body) = request.into_parts();
     let endpoint = Endpoint::find(&context, path.namespace(), name)
         .map_err(|problem| problems::response(&problem))?;
@@ -38,7 +39,7 @@ pub(in crate::http) async fn post(
     let proof = check_headers(&context, name, &endpoint, &parts).await?;
     if let Some(forwarded) = forwarded.filter(|_| proof.is_none()) {
         let problem = forwarded.problem("it cannot check the token that this webhook requires");
-        return Err(refuse(&context, name, &problem));
+        return Err(redirect.unwrap_or_else(|| refuse(&context, name, &problem)));
     }
     let headers = parts.headers.clone();
     let body = Body::from_request(Request::from_parts(parts, body), &context).await;

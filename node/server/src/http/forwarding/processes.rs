@@ -1,0 +1,78 @@
+//! Finds the process that holds a socket, through `/proc`.
+
+use std::collections::HashSet;
+use std::fs;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use super::sockets::Inode;
+
+/// The process that was found last. A client usually opens many connections.
+static RECENT: AtomicU32 = AtomicU32::new(0);
+
+pub(super) struct Process {
+    pub(super) id: u32,
+    /// Empty if the process has ended, or its descriptors are hidden from this user.
+    pub(super) sockets: HashSet<Inode>,
+}
+
+impl Process {
+    fn read(id: u32) -> Process {
+        let descriptors = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten();
+        let inode = |entry: fs::DirEntry| {
+            let target = fs::read_link(entry.path()).ok()?;
+            let number = target.to_str()?.strip_prefix("socket:[")?;
+            number.strip_suffix(']')?.parse().ok()
+        };
+        let sockets = descriptors.flatten().filter_map(inode).collect();
+        Process { id, sockets }
+    }
+
+    /// Returns its parent if that runs the same executable, as does a server that forks for each connection.
+    pub(super) fn forked_from(&self) -> Option<Process> {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.id)).ok()?;
+        let parent = status.lines().find_map(|it| it.strip_prefix("PPid:"))?;
+        let parent = parent.trim().parse().ok()?;
+        let [own, parents] = [self.id, parent].map(|id| fs::read_link(format!("/proc/{id}/exe")));
+        (own.ok()? == parents.ok()?).then(|| Process::read(parent))
+    }
+}
+
+/// Reads each process at most once, and only as many as its searches need.
+pub(super) struct Processes {
+    read: Vec<Process>,
+    /// The next one is last: the recent one, and then the youngest, which is where `curl` is.
+    unread: Vec<u32>,
+}
+
+impl Processes {
+    pub(super) fn list() -> Processes {
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let ids = entries.filter_map(|it| it.file_name().to_str()?.parse().ok());
+        let mut unread: Vec<u32> = ids.collect();
+        let (own, recent) = (std::process::id(), RECENT.load(Ordering::Relaxed));
+        // The node has the most descriptors, and is rarely its own client.
+        unread.sort_unstable_by_key(|id| (*id == recent, *id != own, *id));
+        Processes {
+            read: Vec::new(),
+            unread,
+        }
+    }
+
+    pub(super) fn holder_of(&mut self, socket: Inode) -> Option<&Process> {
+        let known = self.read.iter().position(|it| it.sockets.contains(&socket));
+        if let Some(at) = known {
+            return self.read.get(at);
+        }
+        let is_first_search = self.read.is_empty();
+        while let Some(id) = self.unread.pop() {
+            let process = self.read.push_mut(Process::read(id));
+            if process.sockets.contains(&socket) {
+                if is_first_search {
+                    RECENT.store(id, Ordering::Relaxed);
+                }
+                return self.read.last();
+            }
+        }
+        None
+    }
+}
