@@ -72,6 +72,9 @@ impl QueryHost<'_> {
             let mut machine =
                 Machine::with(code.built_ins(), code, self, limits, &memory, semantics);
             super::adapt_to(&mut machine, program, self.worker);
+            if self.worker.class().is_some() && self.context.reader != QueryReader::Index {
+                machine.state.is_strict = self.worker.is_strict(semantics);
+            }
             let result = evaluate(&mut machine, query);
             let result = result.and_then(|value| self.copy(&mut machine, &value));
             *instructions += machine.cost();

@@ -41,6 +41,11 @@ impl Parameter {
         format!("{}{mark}{}", self.name, self.primitive.unwrap_or_default())
     }
 
+    /// A named type or `unknown` may include `undefined`, which a stub leaves out.
+    pub(super) fn excludes_undefined(&self) -> bool {
+        self.need == Need::Required && (self.primitive.is_some() || self.form() == Some('{'))
+    }
+
     /// A leading underscore only marks a parameter as unused.
     fn words(&self) -> impl Iterator<Item = &str> {
         let words = self.name.split(|letter| !is_letter(letter));

@@ -83,6 +83,12 @@ impl Signature {
             .all(|it| it.need != Need::Required)
     }
 
+    /// Returns the first parameter that cannot be `undefined`, and that so many arguments do not cover.
+    pub(crate) fn missing_parameter(&self, count: usize) -> Option<&str> {
+        let mut rest = self.parameters.iter().skip(count);
+        rest.find(|it| it.excludes_undefined()).map(|it| &*it.name)
+    }
+
     fn names(&self) -> impl Iterator<Item = &str> {
         self.parameters.iter().map(|it| it.name.as_str())
     }

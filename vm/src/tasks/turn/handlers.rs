@@ -132,6 +132,10 @@ impl<'p> Scheduler<'_, 'p> {
             let error = self.no_handler(class, name)?;
             return Err(self.refusal("(unknown)", caller, &error)?);
         };
+        if let Some(problem) = self.missing_argument(name, arguments.len(), body) {
+            let error = self.unfit_message(&problem)?;
+            return Err(self.refusal(&name.to_string_lossy(), caller, &error)?);
+        }
         let schedule = self.schedule_of(body, sender.as_ref())?;
         Ok(Step::Handle(Invocation {
             schedule,
@@ -281,10 +285,26 @@ impl<'p> Scheduler<'_, 'p> {
         } else {
             format!("its {term}s are `{}`", class.handlers.join("`, `"))
         };
-        let error = self.coded(
-            codes::NO_HANDLER.code,
-            &format!("{problem}; {guess}{known}"),
-        );
+        self.unfit_message(&format!("{problem}; {guess}{known}"))
+    }
+
+    /// Describes a call that would run its method with `undefined` in place of a required argument.
+    fn missing_argument(&self, method: &Text, count: usize, body: &Data) -> Option<String> {
+        // The runtime adds the due time to the arguments of a schedule.
+        if !self.machine.state.is_strict || body.property("schedule").is_some() {
+            return None;
+        }
+        let worker = &self.setting.definition.name;
+        let interface = self.setting.program.interface(worker)?;
+        let signature = interface.method(method.as_ascii()?)?;
+        let missing = signature.missing_parameter(count)?;
+        Some(format!(
+            "the call of `{worker}.{signature}` has no argument for `{missing}`"
+        ))
+    }
+
+    fn unfit_message(&mut self, problem: &str) -> Result<Value<'p>, Trap> {
+        let error = self.coded(codes::NO_HANDLER.code, problem);
         self.set_property(error, "passing", &Data::Boolean(false))?;
         Ok(Value::Node(error))
     }
