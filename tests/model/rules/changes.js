@@ -5,6 +5,7 @@ import { Client, Counter, Limiter, Queue, Session, add, addLater, isFirst, link 
 import { bearer, get } from "../client.js";
 
 const TOTALS = {};
+const NUMBER = /\d/g;
 const analytics = new Client();
 const rates = () => get("rates", bearer("a"));
 
@@ -19,6 +20,8 @@ export const Renewal = workflow(class {
   items = [1, 2].values();
   numbers = numbers();
   marks = new WeakMap();
+  error = Object.assign(new Error("late"), { count: 0 });
+  log = [];
   hash = createHash("sha256");
   query = new URLSearchParams();
   headers = new Headers({ tag: "a" });
@@ -37,12 +40,15 @@ export const Renewal = workflow(class {
       iterator: () => this.items.next(),
       asyncGenerator: () => this.numbers.next(),
       weakEntry: () => void this.marks.set(this.totals, 1 + (this.marks.get(this.totals) ?? 0)),
+      errorField: () => this.error.count++,
       longQueue: () => this.long.take(),
       fieldByPackage: () => add(this, "cents", 5),
 
       hash: () => this.hash.update("a").copy().digest("hex"),
       query: () => [this.query.append("a", "1"), String(this.query)],
       deletedHeader: () => [this.headers.get("tag"), this.headers.delete("tag")],
+      expression: () => NUMBER.exec("1 2")[0],
+      builtInCallback: () => Promise.resolve("paid").then(this.log.push.bind(this.log)),
       listener: () => this.emitter.on("paid", () => {}).listenerCount("paid"),
       packageFunction: () => [add(this.totals, "eur", 5), { ...this.totals }],
       packageLater: () => addLater(this.totals, "eur", 5).then(() => ({ ...this.totals })),
@@ -74,13 +80,19 @@ export const Neighbours = workflow(class {
 
   async run(form) {
     const later = work => () => sleep(50).then(work);
+    const cart = sleep(10).then(() => ({ items: [] }));
+    const ready = sleep("10m");
     const [inStep, beside] = {
       flushed: [() => this.client.track("paid"), later(() => this.client.flush())],
       added: [() => add(this.totals, "eur", 5), later(() => (this.totals.eur += 1))],
       appended: [() => this.client.note("paid"), later(() => this.client.notes.push("sent"))],
       replaced: [later(() => this.log.push("paid")), () => sleep(10).then(() => (this.log = []))],
       replacedForPackage: [later(() => this.client.track("paid")), () => sleep(10).then(() => (this.client.events = []))],
-      unrelated: [() => this.client.track("paid"), later(() => [this.log.push({}), (this.status = "busy")])],
+      swapped: [() => add(this.totals, "eur", 5), later(() => (this.totals = {}))],
+      read: [() => this.client.note("paid"), () => sleep(50).then(async () => [this.client.notes, await ready])],
+      promised: [async () => (await cart).items.push("tea"), () => cart],
+      pendingCallback: [() => void ready.then(() => this.log.push("paid")), () => ready],
+      unrelated: [() => link("paid"), later(() => [this.log.push({}), (this.status = "busy")])],
       nothingChanged: [() => new Counter().next(), later(() => this.client.track("sent"))],
     }[form];
     const paid = step("pay", async () => {

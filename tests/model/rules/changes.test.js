@@ -13,7 +13,7 @@ async function expectSameResult(Workflow, form) {
 }
 
 test.each([
-  "taken", "takenPrivately", "iterator", "asyncGenerator", "weakEntry", "longQueue", "fieldByPackage",
+  "taken", "takenPrivately", "iterator", "asyncGenerator", "weakEntry", "errorField", "longQueue", "fieldByPackage",
 ])("a function does not run again after this change: %s", async form => {
   const { worker } = await run(Renewal, form, EXPIRY);
   expect(worker.error.message).toContain("repeat its change at rules/changes.js");
@@ -21,11 +21,11 @@ test.each([
 
 test.each([
   "hash", "query", "deletedHeader", "listener", "packageFunction", "packageLater", "moduleData", "lastItem", "client", "moduleClient",
-  "lazyList", "linkedList", "deduplication", "compiledField", "limiter", "ownObjects",
+  "lazyList", "linkedList", "deduplication", "compiledField", "limiter", "ownObjects", "expression", "builtInCallback",
 ])("a library's change counts once: %s", form => expectSameResult(Renewal, form));
 
 test.each([
-  "flushed", "added", "appended", "replaced", "replacedForPackage",
+  "flushed", "added", "appended", "replaced", "replacedForPackage", "swapped", "read", "promised", "pendingCallback",
 ])("a function does not run again if other code shares the changed data: %s", async form => {
   const { worker } = await run(Neighbours, form, EXPIRY);
   expect(worker.error.message).toContain("repeat its change at ");

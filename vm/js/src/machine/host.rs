@@ -159,6 +159,9 @@ pub trait Host<'p> {
     /// Notifies the host that code outside [`Interest::logging_try`] is about to modify a node.
     fn note_outside_write(&self, _: &mut Machine<'p>, _: HeapId) {}
 
+    /// Notifies the host that the script's own code is running outside [`Interest::logging_try`].
+    fn note_outside_script(&self, _: &mut Machine<'p>) {}
+
     /// Returns the time of the input in milliseconds since 1970. Fails at the build stage.
     fn now_ms(&self) -> Result<f64, Trap>;
 

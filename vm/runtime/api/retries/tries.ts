@@ -314,11 +314,14 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       if (verdict === "transient" && ending.by !== "failure") withdrawTimeout(current);
       if (verdict !== "refusal") noteChanges(current, verdict);
       stayAtRequest(current, verdict, error);
-      if (verdict === "transient" && ending.by === "throw" && isOwnRetry(current)) current.changedAt = undefined;
+      const mayRepeat = verdict === "transient" && ending.by === "throw" && isOwnRetry(current);
+      // A function that polls may keep its cursor in a package.
+      if (mayRepeat && !transientRequest(current)) current.changedAt = undefined;
       restarts = verdict === "restart" ? restarts + 1 : 0;
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
       followsUndo = await undoLibraryChanges(current);
+      if (mayRepeat) current.changedAt = undefined;
     } catch (error) {
       if (current.end && isCancellation(error)) noteInterruption(current);
       abandonTry(current);

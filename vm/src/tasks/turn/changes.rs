@@ -9,8 +9,10 @@ mod records;
 mod sharing;
 mod undo_log;
 
-use self::authors::{Author, Call, author_of};
+use self::authors::{Author, Call, author_of, is_module_state_of_package};
 use self::records::{ASSIGNED_AT, LIBRARY_CHANGE_AT, Try, WRITES, set};
+use self::sharing::Risk;
+use self::undo_log::Original;
 use super::Scheduler;
 use super::methods::{keep_original, originals_of};
 use super::tries::property;
@@ -102,6 +104,19 @@ pub(super) fn note_outside_write(machine: &mut Machine<'_>, program: &Program, t
     }
 }
 
+/// Closes the undo log if the script, which is running outside its try, can see one of the logged changes.
+pub(super) fn note_outside_script(machine: &mut Machine<'_>, program: &Program) {
+    let Some(owner) = undo_log::logging_try(machine) else {
+        return;
+    };
+    let is_visible = |it: &Original| {
+        !is_module_state_of_package(machine, it.target) && undo_log::differs(machine, it, owner)
+    };
+    if undo_log::originals(machine, owner).iter().any(is_visible) {
+        undo_log::close(machine, program, owner);
+    }
+}
+
 fn note_own_write(
     machine: &mut Machine<'_>,
     program: &Program,
@@ -149,12 +164,11 @@ fn note_library_write(
     if undo_log::has(machine, innermost, target) {
         return;
     }
-    let Some(call) = Call::running(machine) else {
-        return;
-    };
+    let call = Call::running(machine);
+    let offset = call.map(|it| it.offset);
     let is_in_module = (target.index() as usize) < machine.heap.nodes.base().nodes.len();
     let writes = innermost.node(machine, WRITES).filter(|_| !is_in_module);
-    if let Some(writes) = writes.filter(|_| call.is_own) {
+    if let Some((writes, call)) = writes.zip(call.filter(|it| it.is_own)) {
         let write = Write::by_library(target, call.offset);
         describe_write(machine, writes, &write, instance);
     }
@@ -166,8 +180,8 @@ fn note_library_write(
         return;
     }
     // The scheduler keeps its own flags in the node of the instance.
-    if target == instance || !undo_log::add(machine, program, innermost, target, call.offset) {
-        undo_log::note_lasting_change(machine, program, innermost, target, call.offset);
+    if target == instance || !undo_log::add(machine, program, innermost, target, offset) {
+        undo_log::note_lasting_change(machine, program, innermost, target, offset);
     }
 }
 
@@ -229,9 +243,13 @@ impl Scheduler<'_, '_> {
         let modified = stored.map(|(index, _)| *index).chain(written);
         let modified = modified.filter(|index| *index < base_length);
         let roots = body.into_iter().chain([self.changes.root]);
-        let shared = sharing::written_by_try(machine, current, roots, modified);
-        if shared.found.is_some() {
-            current.note_change(machine, "data that other code has added meanwhile".into());
+        let shared = sharing::shared_with_next_try(machine, current, roots, modified);
+        if let Some(risk) = shared.found {
+            let location = match risk {
+                Risk::Written => "data that other code has added meanwhile",
+                Risk::Callback => "the callback of a promise that is still pending",
+            };
+            current.note_change(machine, location.into());
         }
         machine.spend_on_scan(used.work + shared.work)
     }

@@ -174,6 +174,10 @@ impl<'p> Host<'p> for TaskHost<'_> {
         }
     }
 
+    fn note_outside_script(&self, machine: &mut Machine<'p>) {
+        changes::note_outside_script(machine, self.setting.program);
+    }
+
     fn now_ms(&self) -> Result<f64, Trap> {
         self.run.now_ms()
     }

@@ -15,8 +15,8 @@ pub struct Interest {
     pub boundary: Option<HeapId>,
     /// Whether the boundary is the scope of a try, so that younger nodes get [`Flags::WRITTEN_BY_TRY`].
     pub is_try: bool,
-    /// The scope of another try, which has an undo log. All writes by packages, and writes to older nodes, are passed to
-    /// `Host::note_outside_write`. Younger nodes get [`Flags::WRITTEN_BESIDE_LOG`].
+    /// The scope of another try, which has an undo log. `Host::note_outside_write` gets the writes to older nodes and those
+    /// of packages, and `Host::note_outside_script` the script's first. Younger nodes get [`Flags::WRITTEN_BESIDE_LOG`].
     pub logging_try: Option<HeapId>,
 }
 
@@ -29,17 +29,24 @@ pub(crate) struct Watch {
     entered_at: u32,
     interest: Option<Interest>,
     has_undo_log: bool,
+    /// Whether the job that has opened that log is still running. The caller of a step must be able to await it.
+    is_opening_job: bool,
+    has_reported_script: bool,
 }
 
 impl HeapNode {
-    /// Returns whether a write to this node changes data. The engine also writes to promises, regular expressions and lazy
-    /// functions when a script merely uses them.
+    /// Returns whether a write to this node changes data. The engine also writes to promises and lazy functions when a script
+    /// merely uses them.
     pub fn is_data(&self) -> bool {
         let is_data = matches!(
             self.class,
             Class::Object
                 | Class::Array
+                | Class::Arguments
+                | Class::Error
+                | Class::Primitive
                 | Class::Date
+                | Class::RegExp
                 | Class::Map
                 | Class::Set
                 | Class::WeakMap
@@ -63,6 +70,7 @@ impl Machine<'_> {
     /// Sets whether some try has an undo log, in which case the writes of all other code matter too.
     pub fn set_has_undo_log(&mut self, has_undo_log: bool) {
         self.state.watch.has_undo_log = has_undo_log;
+        self.state.watch.is_opening_job = self.running_origin().is_some();
         self.forget_interest();
     }
 
@@ -70,6 +78,9 @@ impl Machine<'_> {
     pub(super) fn watch_scope(&mut self) {
         if !self.state.protects_modules {
             self.state.watch.entered_at = self.heap.nodes.next_index();
+            if self.state.watch.is_opening_job && self.running_origin().is_none() {
+                self.state.watch.is_opening_job = false;
+            }
             self.forget_interest();
         }
     }
@@ -78,6 +89,7 @@ impl Machine<'_> {
     fn forget_interest(&mut self) {
         let watch = &mut self.state.watch;
         watch.interest = None;
+        watch.has_reported_script = false;
         watch.below = match self.state.scope {
             _ if watch.has_undo_log => u32::MAX,
             Some(_) => watch.entered_at,
@@ -110,16 +122,28 @@ impl Machine<'_> {
             return;
         };
         if let Some(scope) = interest.logging_try {
-            if id.index() < scope.index() || self.running_origin() == Some(FileOrigin::Package) {
-                host.note_outside_write(self, id);
-            } else {
-                self.flag_shared(id, Flags::WRITTEN_BESIDE_LOG);
-            }
+            self.examine_outside_write(id, scope);
         }
         match interest.boundary {
             Some(boundary) if id.index() < boundary.index() => host.note_write(self, id),
             Some(_) if interest.is_try => self.flag_shared(id, Flags::WRITTEN_BY_TRY),
             _ => {}
+        }
+    }
+
+    fn examine_outside_write(&mut self, id: HeapId, logging_try: HeapId) {
+        let (host, origin) = (self.host, self.running_origin());
+        let watch = &self.state.watch;
+        // Code that reads a value must write or suspend to keep it, and suspending is a write too.
+        let is_script = origin == Some(FileOrigin::Script) && !watch.has_reported_script;
+        if is_script && (!watch.is_opening_job || self.node(id).is_data()) {
+            self.state.watch.has_reported_script = true;
+            host.note_outside_script(self);
+        }
+        if id.index() < logging_try.index() || origin == Some(FileOrigin::Package) {
+            host.note_outside_write(self, id);
+        } else {
+            self.flag_shared(id, Flags::WRITTEN_BESIDE_LOG);
         }
     }
 

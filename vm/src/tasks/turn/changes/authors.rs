@@ -25,7 +25,15 @@ pub(super) enum Author {
 
 /// Returns `None` for the bookkeeping of the engine and the runtime.
 pub(super) fn author_of(machine: &Machine<'_>, target: HeapId) -> Option<Author> {
-    match machine.running_origin()? {
+    let node = machine.node(target);
+    let Some(origin) = machine.running_origin() else {
+        // A promise can call a built-in directly, as in `then(list.push.bind(list))`.
+        let is_engine = node.is_part_of_stream() || node.class == Class::AsyncGenerator;
+        return (!is_engine).then_some(Author::Library);
+    };
+    match origin {
+        // The engine moves `lastIndex` in a mere search.
+        FileOrigin::Script if node.class == Class::RegExp => Some(Author::Library),
         FileOrigin::Script => Some(Author::Script),
         FileOrigin::Package => Some(Author::Library),
         FileOrigin::Runtime if is_module_state_of_runtime(machine, target) => None,
@@ -54,6 +62,16 @@ fn is_module_state_of_runtime(machine: &Machine<'_>, target: HeapId) -> bool {
     is_in_base
         && (machine.node(target).class == Class::Variable
             || creator_of(machine, target.index()).is_none_or(|it| it == FileOrigin::Runtime))
+}
+
+/// Returns whether a node that a library has written belongs to the modules of packages, like most caches. Only a package's own
+/// code can assign its variables.
+pub(super) fn is_module_state_of_package(machine: &Machine<'_>, target: HeapId) -> bool {
+    let is_in_base = (target.index() as usize) < machine.heap.nodes.base().nodes.len();
+    match creator_of(machine, target.index()) {
+        Some(creator) => creator == FileOrigin::Package,
+        None => is_in_base && machine.node(target).class == Class::Variable,
+    }
 }
 
 /// Returns the origin of the top-level statement that has created a base node. Built-ins and module variables have none.

@@ -8,9 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::authors::{creator_of, is_of_runtime};
 use super::records::Try;
 use super::undo_log::{self, Original};
+use crate::tasks::turn::writes::scopes_from;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
 use js::data::value::HeapId;
+use js::image::layout::{promise, reaction};
 use js::image::{Class, Entries, Flags, HeapNode, Intrinsic, Slot};
 use js::machine::Machine;
 
@@ -26,6 +28,8 @@ struct Walk<'m, 'p> {
     /// The values of weak entries, by the key that has not been reached yet.
     weak: BTreeMap<u32, Vec<HeapId>>,
     owner: Try,
+    /// Whether it has met a pending promise that will call code of the try.
+    has_callback: bool,
 }
 
 impl<'m, 'p> Walk<'m, 'p> {
@@ -38,6 +42,7 @@ impl<'m, 'p> Walk<'m, 'p> {
             unread: Vec::new(),
             weak: BTreeMap::new(),
             owner,
+            has_callback: false,
         }
     }
 
@@ -48,6 +53,9 @@ impl<'m, 'p> Walk<'m, 'p> {
             return self.read_weak(node);
         }
         let is_open = match node.class {
+            Class::Promise => return self.read_promise(node),
+            // The runtime attaches its records to errors.
+            Class::Error => false,
             Class::Closure => !is_of_runtime(self.machine, FunctionIndex(node.word)),
             Class::Accessor | Class::Bound | Class::Proxy => true,
             Class::TypedArray | Class::DataView => true,
@@ -55,6 +63,14 @@ impl<'m, 'p> Walk<'m, 'p> {
         };
         if is_open {
             node.for_each_reference(|it| self.unread.push(it));
+        }
+    }
+
+    fn read_promise(&mut self, node: &HeapNode) {
+        if node.word == promise::PENDING {
+            self.has_callback = self.has_callback || has_callback(self.machine, node, self.owner);
+        } else {
+            self.unread.extend(node.slot(promise::RESULT).reference());
         }
     }
 
@@ -77,7 +93,8 @@ impl<'m, 'p> Walk<'m, 'p> {
                 continue;
             }
             let node = self.machine.node(id);
-            if !self.owner.is_younger_than(id.index()) && node.is_data() && node.has(flag) {
+            let is_flagged = node.is_data() && node.class != Class::Error && node.has(flag);
+            if is_flagged && !self.owner.is_younger_than(id.index()) {
                 return true;
             }
             self.unread
@@ -86,6 +103,46 @@ impl<'m, 'p> Walk<'m, 'p> {
         }
         false
     }
+}
+
+/// Cancelling a try ends its `await`s, but a callback that it has passed to `then` still runs.
+fn has_callback(machine: &Machine<'_>, pending: &HeapNode, owner: Try) -> bool {
+    let is_callback = |slot: &Slot| {
+        slot.as_node()
+            .map(|it| machine.node(it))
+            .is_some_and(|it| match it.class {
+                Class::Closure => !is_of_runtime(machine, FunctionIndex(it.word)),
+                class => class == Class::Bound,
+            })
+    };
+    let is_of_try = |it: &&HeapNode| {
+        let mut scopes = scopes_from(machine, it.slot(reaction::SCOPE).as_node());
+        it.class == Class::Reaction && scopes.any(|scope| scope == owner.scope)
+    };
+    let mut seen = BTreeSet::new();
+    let mut unread = vec![pending];
+    while let Some(node) = unread.pop() {
+        let listeners = node.slots.iter().skip(promise::LISTENERS);
+        let listeners = listeners
+            .filter_map(Slot::as_node)
+            .map(|it| machine.node(it));
+        for listener in listeners.filter(is_of_try) {
+            if is_callback(listener.slot(reaction::ON_FULFILLED)) {
+                return true;
+            }
+            let derived = [reaction::PROMISE, reaction::COMBINATOR].into_iter();
+            let derived = derived.filter_map(|at| listener.slot(at).as_node());
+            let derived = derived.filter(|it| seen.insert(it.index()));
+            unread.extend(derived.map(|it| machine.node(it)));
+        }
+    }
+    false
+}
+
+/// Why another try might repeat a change.
+pub(super) enum Risk {
+    Written,
+    Callback,
 }
 
 /// The result of a search.
@@ -106,14 +163,14 @@ pub(super) fn used_by_others(machine: &Machine<'_>, owner: Try) -> Finding<Origi
     Finding { found, work }
 }
 
-/// Searches for young data that a try has written, and that its next try would find again. `roots` are the instance and the
+/// Searches the data that the next try would find again for what this one has left there. `roots` are the instance and the
 /// step's function, and `modified` the indices of the base nodes that the instance has written.
-pub(super) fn written_by_try(
+pub(super) fn shared_with_next_try(
     machine: &Machine<'_>,
     owner: Try,
     roots: impl Iterator<Item = HeapId>,
     modified: impl Iterator<Item = u32>,
-) -> Finding<()> {
+) -> Finding<Risk> {
     let base = machine.heap.nodes.base();
     let mut walk = Walk::new(machine, owner, base.nodes.len() as u32);
     let originals = undo_log::originals(machine, owner).into_iter();
@@ -137,7 +194,8 @@ pub(super) fn written_by_try(
             walk.read(HeapId::new(index, false));
         }
     }
-    let found = walk.finds(Flags::WRITTEN_BY_TRY).then_some(());
+    let written = walk.finds(Flags::WRITTEN_BY_TRY).then_some(Risk::Written);
+    let found = written.or(walk.has_callback.then_some(Risk::Callback));
     let work = walk.seen.len() + variables.len();
     Finding { found, work }
 }

@@ -2,7 +2,7 @@
 //!
 //! Nothing shows whether such a change fills a cache or queues an event, and nearly every package fills caches. Undoing is right
 //! for both, but only while no other code can have relied on the change. An instance therefore has at most one log, which is
-//! *closed* when other code runs a package or modifies the logged data. What differs by then counts like a change by the script.
+//! *closed* when other code runs a package, or may have seen the logged data. What differs by then counts like a change by the script.
 
 use super::records::{LIBRARY_CHANGE_AT, Try, reference_to, set};
 use crate::program::Program;
@@ -26,7 +26,7 @@ const BYTES_PER_VALUE: usize = 64;
 pub(super) struct Original {
     pub(super) target: HeapId,
     pub(super) copy: HeapId,
-    pub(super) offset: u32,
+    pub(super) offset: Option<u32>,
 }
 
 pub(super) fn logging_try(machine: &Machine<'_>) -> Option<Try> {
@@ -48,7 +48,7 @@ pub(super) fn originals(machine: &Machine<'_>, owner: Try) -> Vec<Original> {
         Some(Original {
             target: target.reference()?,
             copy: copy.reference()?,
-            offset: offset.as_number()? as u32,
+            offset: offset.as_number().map(|it| it as u32),
         })
     };
     slots.as_chunks().0.iter().filter_map(read).collect()
@@ -60,7 +60,7 @@ pub(super) fn add(
     program: &Program,
     owner: Try,
     target: HeapId,
-    offset: u32,
+    offset: Option<u32>,
 ) -> bool {
     let log = owner.node(machine, LOG);
     let is_full = log.is_some_and(|it| machine.node(it).slots.len() >= ENTRY_SLOTS * NODES_MAX);
@@ -76,7 +76,7 @@ pub(super) fn add(
         machine.set_has_undo_log(true);
     }
     let copy = machine.heap.nodes.add(copy, false);
-    let offset = Slot::Number(offset.into());
+    let offset = offset.map_or(Slot::Undefined, |it| Slot::Number(it.into()));
     let [target, copy] = [target, copy].map(|it| reference_to(machine, it));
     owner.append(machine, LOG, [target, copy, offset]);
     true
@@ -119,7 +119,7 @@ fn insert_all<'e>(entries: &mut Entries, added: impl Iterator<Item = &'e Entry>)
 }
 
 /// Packages often write a value that is already there, or set one back before they return.
-fn differs(machine: &Machine<'_>, original: &Original, owner: Try) -> bool {
+pub(super) fn differs(machine: &Machine<'_>, original: &Original, owner: Try) -> bool {
     fn pair(entry: &Entry) -> (&Slot, &Slot) {
         (&entry.key, &entry.value)
     }
@@ -140,7 +140,7 @@ pub(super) fn note_lasting_change(
     program: &Program,
     owner: Try,
     target: HeapId,
-    offset: u32,
+    offset: Option<u32>,
 ) {
     // Another try of an outer step gets the inner step's result, so only its own data matters.
     let around = Try::around(machine, Some(owner.scope));
@@ -148,7 +148,8 @@ pub(super) fn note_lasting_change(
     let is_new = |it: &Try| property(machine, it.record, LIBRARY_CHANGE_AT).is_none();
     let affected: Vec<Try> = affected.filter(is_new).collect();
     for each in affected {
-        let location = Slot::from(Location::Offset(offset).line(program).as_str());
+        let line = offset.map(|it| Location::Offset(it).line(program));
+        let location = Slot::from(line.as_deref().unwrap_or("a built-in callback"));
         set(machine, each.record, LIBRARY_CHANGE_AT, location.clone());
         each.note_change(machine, location);
     }
