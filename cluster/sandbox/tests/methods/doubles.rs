@@ -231,6 +231,10 @@ fn a_retry_reports_the_changes_that_a_package_has_made_again() {
         shop.fail(method);
         assert_eq!(shop.fix_and_retry(), "last", "{method}");
         let notes = shop.notes(&format!("Till/{method}"));
-        assert_eq!(notes.contains("a library's change"), is_reported, "{method}: {notes}");
+        assert_eq!(
+            notes.contains("a library's change"),
+            is_reported,
+            "{method}: {notes}"
+        );
     }
 }

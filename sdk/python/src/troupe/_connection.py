@@ -40,6 +40,20 @@ class _Socket(ClientConnection):
         super().connection_lost(exc)
 
 
+class _Handshake(connect):
+    """Follows only the redirect of an unsecured node to its second loopback address, and remembers it."""
+
+    redirect: InvalidStatus | None = None
+
+    def process_redirect(self, exc: Exception) -> Exception | str:
+        is_local = is_loopback(self.uri)
+        target = super().process_redirect(exc)
+        if not (is_local and isinstance(target, str) and isinstance(exc, InvalidStatus) and is_loopback(target)):
+            return exc
+        self.redirect = exc
+        return target
+
+
 class Connection:
     """The sockets of one session. `connect_timeout` limits the attempts until the first `welcome`."""
 
@@ -92,8 +106,9 @@ class Connection:
     async def _attempt(self, url: str) -> TroupeError | None:
         """Uses one socket until it closes. Returns why, unless the node is merely stopping."""
         cluster = self._cluster
+        handshake = None
         try:
-            socket = await connect(
+            handshake = _Handshake(
                 f"ws{url.removeprefix('http')}{cluster.prefix}/services/{segment(self._name, 'name')}/connect",
                 additional_headers=cluster.headers(),
                 ssl=cluster.tls if url.startswith("https:") else None,
@@ -106,9 +121,13 @@ class Connection:
                 close_timeout=1,
                 create_connection=_Socket,
             )
+            socket = await handshake
         except InvalidStatus as error:
-            return response_error(url, error.response.status_code, bytes(error.response.body or b""))
+            return _refusal(url, error)
         except (OSError, EOFError, WebSocketException) as error:
+            # Through a tunnel, the second address is unreachable, and the redirect explains why.
+            if handshake and handshake.redirect and isinstance(error, ConnectionRefusedError):
+                return _refusal(url, handshake.redirect)
             reason = f"cannot connect to {url}: {str(error) or type(error).__name__}"
             return tls_error(url, error) or Unavailable(reason, code="E-unavailable")
         except TroupeError as error:
@@ -155,6 +174,10 @@ class Connection:
             await asyncio.sleep(_TICK_SECONDS)
             self._session.send_heartbeats()
         socket.transport.abort()
+
+
+def _refusal(url: str, error: InvalidStatus) -> TroupeError:
+    return response_error(url, error.response.status_code, bytes(error.response.body or b""))
 
 
 async def _close(socket: ClientConnection) -> None:

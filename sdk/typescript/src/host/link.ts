@@ -223,7 +223,7 @@ export class Link {
 
 /** Tests whether a node rejected the service, which the other nodes would do too. */
 function isDenial(error: TroupeError): boolean {
-  return error.code !== "E-bad-response" && [400, 401, 403, 404, 409].includes(error.status ?? 0);
+  return error.code !== "E-bad-response" && [307, 400, 401, 403, 404, 409].includes(error.status ?? 0);
 }
 
 /** Tests whether another attempt at the same URL would fail in the same way. */

@@ -26,12 +26,17 @@ export const Export = workflow(async (url: string) =>
   call("Http", { url, method: "POST", body: {}, webhook: "notify" }, { timeout: "1h" }));
 "#;
 
-/// Passes the bytes of one connection on, as `socat` does. With `fork`, a child without the listener does that.
+/// Passes the bytes of one connection on, as `socat` does. With `fork`, a child without the listener does that, and with `unix`
+/// the relay also has a Unix socket, whose clients are unknown.
 const RELAY: &str = r#"
 import os, select, socket, sys
 host, target, mode = sys.argv[1:]
 listener = socket.create_server((host, 0))
 print(listener.getsockname()[1], flush=True)
+if mode == "unix":
+    unix = socket.socket(socket.AF_UNIX)
+    unix.bind("")
+    unix.listen()
 client, _ = listener.accept()
 if mode == "fork":
     if os.fork():
@@ -200,6 +205,7 @@ fn a_relay_that_other_machines_can_reach_gets_only_a_redirect() {
         Relay::start("0.0.0.0", node, "plain"),
         Relay::start("0.0.0.0", node, "fork"),
         Relay::start("0.0.0.0", inner.port, "plain"),
+        Relay::start("127.0.0.1", node, "unix"),
     ];
     for relay in &exposed {
         let response = relay.whoami(node);

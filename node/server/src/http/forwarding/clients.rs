@@ -3,6 +3,7 @@
 //! The bytes that `ssh -R` or `socat` pass on equal those of a local client. What differs is that another machine can reach
 //! the process.
 
+use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::sync::Once;
@@ -10,7 +11,7 @@ use std::sync::Once;
 use rustix::io::Errno;
 
 use super::Forwarded;
-use super::processes::Processes;
+use super::processes::{Process, Processes};
 use super::sockets::{self, Inode, Socket};
 
 const ROOT: u32 = 0;
@@ -49,67 +50,115 @@ pub(super) fn is_isolated(client: SocketAddr, node: SocketAddr) -> bool {
     let Ok(socket) = sockets::find(client, node) else {
         return is_unsupported(sockets::find(node, client));
     };
-    let mut processes = Processes::list();
-    match processes.holder_of(socket.inode) {
-        None => false,
-        Some(process) if process.sockets.len() == 1 => true,
-        Some(_) => sockets::all().is_ok_and(|all| !Network::of(&all).reaches(socket, processes)),
-    }
+    sockets::tcp().is_ok_and(|tcp| !Network::of(&tcp).reaches(socket))
+}
+
+/// How a process is related to the client.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Role {
+    /// The client itself, or a process that has connected to one in this role, as a tunnel does to a local proxy.
+    Sender,
+    /// A server that a sender has connected to, as a tunnel does that leaves the machine through a local proxy. That it
+    /// listens on a public address does not matter.
+    Server,
 }
 
 struct Network {
     by_inode: HashMap<Inode, Socket>,
     by_addresses: HashMap<(SocketAddr, SocketAddr), Socket>,
     listening_ports: HashSet<u16>,
+    unix_servers: LazyCell<HashSet<Inode>>,
 }
 
 impl Network {
-    fn of(all: &[Socket]) -> Network {
+    fn of(tcp: &[Socket]) -> Network {
         let addressed = |it: &Socket| Some(((it.local, it.remote?), *it));
-        let listeners = all.iter().filter(|it| it.remote.is_none());
+        let listeners = tcp.iter().filter(|it| it.remote.is_none());
+        let all = tcp.iter().copied().chain(sockets::udp());
         Network {
-            by_inode: all.iter().map(|it| (it.inode, *it)).collect(),
-            by_addresses: all.iter().filter_map(addressed).collect(),
+            by_inode: all.map(|it| (it.inode, it)).collect(),
+            by_addresses: tcp.iter().filter_map(addressed).collect(),
             listening_ports: listeners.map(|it| it.local.port()).collect(),
+            unix_servers: LazyCell::new(sockets::unix_servers),
         }
     }
 
-    fn among<'n>(&'n self, inodes: &'n HashSet<Inode>) -> impl Iterator<Item = &'n Socket> {
-        inodes.iter().filter_map(|it| self.by_inode.get(it))
+    fn sockets_of<'n>(&'n self, process: &'n Process) -> impl Iterator<Item = &'n Socket> {
+        (process.sockets.iter()).filter_map(|it| self.by_inode.get(it))
     }
 
-    /// Returns the client's end of a loopback connection that a process has accepted.
-    fn client_of(&self, accepted: &Socket) -> Option<Socket> {
-        let addresses = (accepted.remote?, accepted.local);
-        let is_accepted = self.listening_ports.contains(&accepted.local.port());
-        (self.by_addresses.get(&addresses).copied()).filter(|_| is_accepted)
+    /// Returns the other end of a loopback connection, and the role of its holder.
+    fn other_end(&self, own: &Socket) -> Option<(Socket, Role)> {
+        let other = self.by_addresses.get(&(own.remote?, own.local))?;
+        let is_accepted = self.listening_ports.contains(&own.local.port());
+        Some((
+            *other,
+            if is_accepted {
+                Role::Sender
+            } else {
+                Role::Server
+            },
+        ))
     }
 
-    /// Returns whether another machine may reach the holder of a socket, also through local processes that are its clients.
-    fn reaches(&self, first: Socket, mut processes: Processes) -> bool {
-        // The node marks the requests that it makes for its workers.
-        let mut visited = HashSet::from([std::process::id()]);
-        let mut pending = vec![first];
-        while let Some(socket) = pending.pop() {
+    fn is_connected_elsewhere(&self, process: &Process) -> bool {
+        self.sockets_of(process)
+            .any(|it| it.remote.is_some() && is_public(it))
+    }
+
+    /// A tool that runs commands is often connected to another machine too, but serves none.
+    fn serves_elsewhere(&self, process: &Process) -> bool {
+        let accepted = |it: &&Socket| self.listening_ports.contains(&it.local.port());
+        let mut served = self.sockets_of(process).filter(accepted);
+        served.any(|it| it.remote.is_some() && is_public(it))
+    }
+
+    /// A connection that its client has reset is no longer listed, although its bytes may still be passed on. The listener that
+    /// has accepted it is, perhaps in the parent. A child can hold the connection too, as with `ssh -J`.
+    fn is_exposed(&self, process: &Process) -> bool {
+        let is_unix_server = |it| !self.by_inode.contains_key(it) && self.unix_servers.contains(it);
+        let has_public_socket = |it: &Process| self.sockets_of(it).any(is_public);
+        has_public_socket(process)
+            || process.sockets.iter().any(is_unix_server)
+            || process
+                .forked_from()
+                .as_ref()
+                .is_some_and(has_public_socket)
+            || (process.children().iter()).any(|it| self.is_connected_elsewhere(it))
+            || (process.pipeline().iter()).any(|it| self.serves_elsewhere(it))
+    }
+
+    /// Returns whether another machine may reach the holder of a socket, also through other local processes.
+    fn reaches(&self, client: Socket) -> bool {
+        let own = std::process::id();
+        let mut processes = Processes::list();
+        let mut visited = HashSet::new();
+        let mut pending = vec![(client, Role::Sender)];
+        while let Some((socket, role)) = pending.pop() {
+            let is_client = socket.inode == client.inode;
             let Some(process) = processes.holder_of(socket.inode) else {
                 let is_open = |remote| sockets::find(socket.local, remote).is_ok();
-                if socket.inode == first.inode || socket.remote.is_some_and(is_open) {
+                if is_client || socket.remote.is_some_and(is_open) {
                     return true;
                 }
                 continue;
             };
-            if !visited.insert(process.id) {
+            // A node marks the requests of its workers, and passes on no others.
+            let is_node = process.id == own || (!is_client && process.has_executable_of(own));
+            if is_node || !visited.insert((process.id, role)) {
                 continue;
             }
-            // A connection that its client has reset is no longer listed, although its bytes may still be passed on. The
-            // listener that has accepted it is.
-            let parent = process.forked_from().map(|it| it.sockets);
-            let parent = parent.unwrap_or_default();
-            let listeners = self.among(&parent).filter(|it| it.remote.is_none());
-            if self.among(&process.sockets).chain(listeners).any(is_public) {
-                return true;
+            match role {
+                Role::Server if self.is_connected_elsewhere(process) => return true,
+                Role::Server => {}
+                Role::Sender if self.is_exposed(process) => return true,
+                Role::Sender => {
+                    let others = self
+                        .sockets_of(process)
+                        .filter(|it| it.inode != socket.inode);
+                    pending.extend(others.filter_map(|it| self.other_end(it)));
+                }
             }
-            pending.extend((self.among(&process.sockets)).filter_map(|it| self.client_of(it)));
         }
         false
     }

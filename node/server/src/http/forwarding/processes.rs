@@ -2,7 +2,10 @@
 
 use std::collections::HashSet;
 use std::fs;
+use std::os::unix::fs::FileTypeExt;
 use std::sync::atomic::{AtomicU32, Ordering};
+
+use rustix::process::{Pid, getpgid};
 
 use super::sockets::Inode;
 
@@ -32,9 +35,43 @@ impl Process {
         let status = fs::read_to_string(format!("/proc/{}/status", self.id)).ok()?;
         let parent = status.lines().find_map(|it| it.strip_prefix("PPid:"))?;
         let parent = parent.trim().parse().ok()?;
-        let [own, parents] = [self.id, parent].map(|id| fs::read_link(format!("/proc/{id}/exe")));
-        (own.ok()? == parents.ok()?).then(|| Process::read(parent))
+        (self.has_executable_of(parent)).then(|| Process::read(parent))
     }
+
+    /// Returns the children of its main thread, except for nodes, which mark the requests of their workers.
+    pub(super) fn children(&self) -> Vec<Process> {
+        let list = fs::read_to_string(format!("/proc/{0}/task/{0}/children", self.id));
+        let list = list.unwrap_or_default();
+        let ids = list.split_whitespace().filter_map(|it| it.parse().ok());
+        let others = ids.filter(|id| !has_same_executable(*id, std::process::id()));
+        others.map(Process::read).collect()
+    }
+
+    /// Returns the processes of its group if another process writes its standard input, as in `nc -l 80 | nc localhost 7070`.
+    pub(super) fn pipeline(&self) -> Vec<Process> {
+        let input = fs::metadata(format!("/proc/{}/fd/0", self.id)).map(|it| it.file_type());
+        let is_fed = input.is_ok_and(|it| it.is_fifo() || it.is_socket());
+        let group_of = |id: u32| getpgid(Some(Pid::from_raw(id.cast_signed())?)).ok();
+        let Some(group) = group_of(self.id).filter(|_| is_fed) else {
+            return Vec::new();
+        };
+        let members = ids().filter(|id| group_of(*id) == Some(group));
+        members.map(Process::read).collect()
+    }
+
+    pub(super) fn has_executable_of(&self, other: u32) -> bool {
+        has_same_executable(self.id, other)
+    }
+}
+
+fn ids() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|it| it.file_name().to_str()?.parse().ok())
+}
+
+fn has_same_executable(first: u32, second: u32) -> bool {
+    let [first, second] = [first, second].map(|id| fs::read_link(format!("/proc/{id}/exe")).ok());
+    first.is_some() && first == second
 }
 
 /// Reads each process at most once, and only as many as its searches need.
@@ -46,11 +83,9 @@ pub(super) struct Processes {
 
 impl Processes {
     pub(super) fn list() -> Processes {
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let ids = entries.filter_map(|it| it.file_name().to_str()?.parse().ok());
-        let mut unread: Vec<u32> = ids.collect();
+        let mut unread: Vec<u32> = ids().collect();
         let (own, recent) = (std::process::id(), RECENT.load(Ordering::Relaxed));
-        // The node has the most descriptors, and is rarely its own client.
+        // The node has the most descriptors.
         unread.sort_unstable_by_key(|id| (*id == recent, *id != own, *id));
         Processes {
             read: Vec::new(),

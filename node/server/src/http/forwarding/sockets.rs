@@ -1,5 +1,6 @@
-//! Asks Linux about the TCP sockets of this network namespace. `sock_diag(7)` describes the messages.
+//! Asks Linux about the sockets of this network namespace. `sock_diag(7)` describes the messages.
 
+use std::collections::HashSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 
@@ -11,8 +12,9 @@ const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const NLM_F_REQUEST: u16 = 1;
 const NLM_F_DUMP: u16 = 0x300;
 const IPPROTO_TCP: u8 = 6;
+const IPPROTO_UDP: u8 = 17;
 const TCP_TIME_WAIT: u8 = 6;
-const TCP_LISTEN: u8 = 10;
+const DNS_PORT: u16 = 53;
 const REQUEST_BYTES: u32 = 72;
 /// The most that the kernel puts into one datagram.
 const DATAGRAM_BYTES: usize = 32 << 10;
@@ -21,7 +23,6 @@ const DATAGRAM_BYTES: usize = 32 << 10;
 const TYPE_AT: usize = 4;
 const ERROR_AT: usize = 16;
 const FAMILY_AT: usize = 16;
-const STATE_AT: usize = 17;
 const LOCAL_PORT_AT: usize = 20;
 const REMOTE_PORT_AT: usize = 22;
 const LOCAL_ADDRESS_AT: usize = 24;
@@ -36,7 +37,7 @@ pub(super) type Inode = u32;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Socket {
     pub(super) local: SocketAddr,
-    /// `None` for a listener.
+    /// `None` if it listens.
     pub(super) remote: Option<SocketAddr>,
     pub(super) user: u32,
     pub(super) inode: Inode,
@@ -49,42 +50,63 @@ pub(super) fn find(local: SocketAddr, remote: SocketAddr) -> Result<Socket, Errn
     } else {
         AddressFamily::INET6
     };
-    let channel = ask(NLM_F_REQUEST, family, local, remote)?;
+    let channel = ask(NLM_F_REQUEST, family, IPPROTO_TCP, [local, remote])?;
     let mut reply = [0; 512];
     // The kernel has answered within `ask`.
     rustix::net::recv(&channel, &mut reply[..], RecvFlags::DONTWAIT)?;
     parse(&reply)?.ok_or(Errno::NOENT)
 }
 
-/// Lists all sockets. This can take milliseconds.
-pub(super) fn all() -> Result<Vec<Socket>, Errno> {
+/// Lists the TCP sockets. This can take milliseconds.
+pub(super) fn tcp() -> Result<Vec<Socket>, Errno> {
+    let ipv4 = list(AddressFamily::INET, IPPROTO_TCP)?;
+    Ok([ipv4, list(AddressFamily::INET6, IPPROTO_TCP)?].concat())
+}
+
+/// Lists the UDP sockets, if the kernel describes them, except those with which any process looks up a name.
+pub(super) fn udp() -> impl Iterator<Item = Socket> {
+    let families = [AddressFamily::INET, AddressFamily::INET6].into_iter();
+    let all = families.flat_map(|it| list(it, IPPROTO_UDP).unwrap_or_default());
+    all.filter(|it| it.remote.is_none_or(|remote| remote.port() != DNS_PORT))
+}
+
+/// Lists the Unix sockets that have a name, which are the listeners and the connections that they have accepted.
+pub(super) fn unix_servers() -> HashSet<Inode> {
+    let table = std::fs::read("/proc/net/unix").unwrap_or_default();
+    let named = |line: &str| {
+        let mut columns = line.split_whitespace().skip(6);
+        let inode = columns.next()?.parse().ok()?;
+        columns.next().map(|_path| inode)
+    };
+    let table = String::from_utf8_lossy(&table);
+    table.lines().filter_map(named).collect()
+}
+
+fn list(family: AddressFamily, protocol: u8) -> Result<Vec<Socket>, Errno> {
     let any = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    let channel = ask(NLM_F_REQUEST | NLM_F_DUMP, family, protocol, [any, any])?;
     let mut sockets = Vec::new();
     let mut datagram = vec![0; DATAGRAM_BYTES];
-    for family in [AddressFamily::INET, AddressFamily::INET6] {
-        let channel = ask(NLM_F_REQUEST | NLM_F_DUMP, family, any, any)?;
-        'family: loop {
-            let (length, _) = rustix::net::recv(&channel, &mut datagram[..], RecvFlags::empty())?;
-            let mut rest = &datagram[..length];
-            while !rest.is_empty() {
-                if u16::from_ne_bytes(field(rest, TYPE_AT)?) == NLMSG_DONE {
-                    break 'family;
-                }
-                sockets.extend(parse(rest)?);
-                let length = u32::from_ne_bytes(field(rest, 0)?).next_multiple_of(4);
-                rest = rest.get(length as usize..).unwrap_or_default();
+    loop {
+        let (length, _) = rustix::net::recv(&channel, &mut datagram[..], RecvFlags::empty())?;
+        let mut rest = &datagram[..length];
+        while !rest.is_empty() {
+            if u16::from_ne_bytes(field(rest, TYPE_AT)?) == NLMSG_DONE {
+                return Ok(sockets);
             }
+            sockets.extend(parse(rest)?);
+            let length = u32::from_ne_bytes(field(rest, 0)?).next_multiple_of(4);
+            rest = rest.get(length as usize..).unwrap_or_default();
         }
     }
-    Ok(sockets)
 }
 
 /// Sends `nlmsghdr` and `inet_diag_req_v2`.
 fn ask(
     flags: u16,
     family: AddressFamily,
-    local: SocketAddr,
-    remote: SocketAddr,
+    protocol: u8,
+    [local, remote]: [SocketAddr; 2],
 ) -> Result<OwnedFd, Errno> {
     let states = !(1_u32 << TCP_TIME_WAIT);
     let (sequence_and_sender, any_interface, no_cookie) = ([0; 8], [0; 4], [0xff; 8]);
@@ -93,7 +115,7 @@ fn ask(
         &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
         &flags.to_ne_bytes(),
         &sequence_and_sender,
-        &[family.as_raw() as u8, IPPROTO_TCP, 0, 0],
+        &[family.as_raw() as u8, protocol, 0, 0],
         &states.to_ne_bytes(),
         &local.port().to_be_bytes(),
         &remote.port().to_be_bytes(),
@@ -141,10 +163,9 @@ fn parse(reply: &[u8]) -> Result<Option<Socket>, Errno> {
         };
         Ok((address, u16::from_be_bytes(field(reply, port_at)?)).into())
     };
-    let is_listener = field(reply, STATE_AT)? == [TCP_LISTEN];
     let socket = Socket {
         local: address(LOCAL_ADDRESS_AT, LOCAL_PORT_AT)?,
-        remote: Some(address(REMOTE_ADDRESS_AT, REMOTE_PORT_AT)?).filter(|_| !is_listener),
+        remote: Some(address(REMOTE_ADDRESS_AT, REMOTE_PORT_AT)?).filter(|it| it.port() != 0),
         user: u32::from_ne_bytes(field(reply, USER_AT)?),
         inode: u32::from_ne_bytes(field(reply, INODE_AT)?),
     };
