@@ -38,11 +38,29 @@ impl Signal {
     }
 }
 
+/// The transport and the encoding of exports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Protocol {
+    Grpc,
+    HttpProtobuf,
+    HttpJson,
+}
+
+impl Protocol {
+    fn named(name: &str) -> anyhow::Result<Protocol> {
+        match name {
+            "grpc" => Ok(Protocol::Grpc),
+            "http/protobuf" => Ok(Protocol::HttpProtobuf),
+            "http/json" => Ok(Protocol::HttpJson),
+            _ => bail!("unknown OTLP protocol `{name}`; expected grpc, http/protobuf or http/json"),
+        }
+    }
+}
+
 /// The destination of a signal.
 pub(super) struct Endpoint {
     pub(super) url: Url,
-    /// Whether the protocol is HTTP instead of gRPC.
-    pub(super) is_http: bool,
+    pub(super) protocol: Protocol,
     pub(super) timeout: Duration,
     pub(super) headers: HeaderMap,
     pub(super) is_compressed: bool,
@@ -77,13 +95,10 @@ impl Endpoint {
         let Some(address) = setting.map(str::to_owned).or_else(|| option("ENDPOINT")) else {
             return Ok(None);
         };
-        let wants_http = match option("PROTOCOL").as_deref() {
-            None => None,
-            Some("grpc") => Some(false),
-            // Every OTLP receiver that accepts JSON also accepts protobuf.
-            Some("http/protobuf" | "http/json") => Some(true),
-            Some(other) => bail!("unknown OTLP protocol `{other}`; expected grpc or http/protobuf"),
-        };
+        let chosen = option("PROTOCOL")
+            .map(|it| Protocol::named(&it))
+            .transpose()?;
+        let wants_http = chosen.map(|it| it != Protocol::Grpc);
         let is_insecure = option("INSECURE").is_some_and(|it| it.eq_ignore_ascii_case("true"));
         let has_path = parse(&address, GRPC_PORT, is_insecure)?.path() != "/";
         let default_port = if wants_http.unwrap_or(has_path) {
@@ -115,7 +130,11 @@ impl Endpoint {
         };
         Ok(Some(Endpoint {
             url,
-            is_http,
+            protocol: chosen.unwrap_or(if is_http {
+                Protocol::HttpProtobuf
+            } else {
+                Protocol::Grpc
+            }),
             timeout,
             headers: parse_headers(&option("HEADERS").unwrap_or_default()),
             is_compressed,
@@ -194,7 +213,7 @@ mod tests {
                 .map(|pair| pair.1.to_owned())
         };
         match Endpoint::resolve(signal, setting, &variable) {
-            Ok(Some(to)) if to.is_http => format!("POST {}", to.url),
+            Ok(Some(to)) if to.protocol != Protocol::Grpc => format!("POST {}", to.url),
             Ok(Some(to)) => to.url.to_string(),
             Ok(None) => "off".to_owned(),
             Err(error) => format!("{error:#}"),

@@ -14,6 +14,8 @@ use flate2::write::GzEncoder;
 use opentelemetry_proto::tonic::collector::logs::v1 as logs;
 use opentelemetry_proto::tonic::collector::trace::v1 as trace;
 use prost::Message;
+use serde::Serialize;
+use serde_json::Value;
 use tonic::Code;
 use tonic::codec::CompressionEncoding;
 use tonic::metadata::MetadataMap;
@@ -21,15 +23,17 @@ use tonic::transport::{Channel, ClientTlsConfig};
 use tonic_prost::ProstCodec;
 use tonic_types::StatusExt as _;
 
-use super::endpoint::Endpoint;
+use super::endpoint::{Endpoint, Protocol};
 use crate::https_client::{Identity, Trust, https_agent};
 
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 
 /// The request that exports one kind of record.
-pub(super) trait ExportRequest: Message + Clone + 'static {
+pub(super) trait ExportRequest: Message + Serialize + Clone + 'static {
     type Response: Message + Default + 'static;
     const GRPC_PATH: &'static str;
+    /// The JSON pointer to the number of rejected records in a response.
+    const REJECTED_POINTER: &'static str;
 
     /// Returns the number of records that the collector has rejected, although it has accepted the request.
     fn rejected(response: Self::Response) -> i64;
@@ -38,6 +42,7 @@ pub(super) trait ExportRequest: Message + Clone + 'static {
 impl ExportRequest for trace::ExportTraceServiceRequest {
     type Response = trace::ExportTraceServiceResponse;
     const GRPC_PATH: &'static str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
+    const REJECTED_POINTER: &'static str = "/partialSuccess/rejectedSpans";
 
     fn rejected(response: Self::Response) -> i64 {
         response.partial_success.map_or(0, |it| it.rejected_spans)
@@ -47,6 +52,7 @@ impl ExportRequest for trace::ExportTraceServiceRequest {
 impl ExportRequest for logs::ExportLogsServiceRequest {
     type Response = logs::ExportLogsServiceResponse;
     const GRPC_PATH: &'static str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
+    const REJECTED_POINTER: &'static str = "/partialSuccess/rejectedLogRecords";
 
     fn rejected(response: Self::Response) -> i64 {
         let partial = response.partial_success;
@@ -121,7 +127,7 @@ pub(super) struct Client {
 impl Client {
     pub(super) fn new(endpoint: Endpoint) -> anyhow::Result<Self> {
         let trust = &endpoint.trust;
-        let transport = if endpoint.is_http {
+        let transport = if endpoint.protocol != Protocol::Grpc {
             let identity = trust.identity.as_ref().map(Identity::parse).transpose()?;
             Transport::Http(https_agent(endpoint.timeout, &trust.authority, identity))
         } else {
@@ -143,12 +149,12 @@ impl Client {
         let attempt = async {
             match &self.transport {
                 Transport::Http(agent) => self.post(agent, request).await,
-                Transport::Grpc(channel) => self.call(channel, request).await,
+                Transport::Grpc(channel) => self.call(channel, request).await.map(R::rejected),
             }
         };
         let response = tokio::time::timeout(self.endpoint.timeout, attempt).await;
-        let response = response.map_err(|_| Failure::transient(&"the export timed out"))??;
-        Ok(u64::try_from(R::rejected(response)).unwrap_or(0))
+        let rejected = response.map_err(|_| Failure::transient(&"the export timed out"))??;
+        Ok(u64::try_from(rejected).unwrap_or(0))
     }
 
     async fn call<R: ExportRequest>(
@@ -177,12 +183,19 @@ impl Client {
         &self,
         agent: &ureq::Agent,
         message: &R,
-    ) -> Result<R::Response, Failure> {
+    ) -> Result<i64, Failure> {
         let url = self.endpoint.url.as_str();
+        let is_json = self.endpoint.protocol == Protocol::HttpJson;
+        let (content_type, body) = if is_json {
+            let json = serde_json::to_vec(message).map_err(|error| Failure::transient(&error))?;
+            ("application/json", json)
+        } else {
+            ("application/x-protobuf", message.encode_to_vec())
+        };
         let mut request = Request::post(url)
             .header(header::USER_AGENT, USER_AGENT)
-            .header(header::CONTENT_TYPE, "application/x-protobuf")
-            .body(message.encode_to_vec())
+            .header(header::CONTENT_TYPE, content_type)
+            .body(body)
             .map_err(|error| Failure::transient(&error))?;
         request.headers_mut().extend(self.endpoint.headers.clone());
         let agent = agent.clone();
@@ -201,11 +214,22 @@ impl Client {
         });
         let response = exchange.await.map_err(|error| Failure::transient(&error))?;
         let (head, body) = response.map_err(|error| Failure::transient(&error))?;
-        if head.status.is_success() {
-            Ok(R::Response::decode(&*body).unwrap_or_default())
-        } else {
+        if !head.status.is_success() {
             Err(Failure::of_http(head.status.as_u16(), &head.headers))
+        } else if is_json {
+            Ok(rejected_in_json::<R>(&body).unwrap_or(0))
+        } else {
+            Ok(R::rejected(R::Response::decode(&*body).unwrap_or_default()))
         }
+    }
+}
+
+/// OTLP writes a 64-bit integer as a string or as a number, and the library's response types accept only the latter.
+fn rejected_in_json<R: ExportRequest>(body: &[u8]) -> Option<i64> {
+    let response: Value = serde_json::from_slice(body).ok()?;
+    match response.pointer(R::REJECTED_POINTER)? {
+        Value::String(digits) => digits.parse().ok(),
+        number => number.as_i64(),
     }
 }
 
@@ -236,6 +260,21 @@ mod tests {
     use tonic_types::ErrorDetails;
 
     use super::*;
+
+    #[test]
+    fn a_json_response_counts_rejected_spans_in_both_notations() {
+        let rejected =
+            |body: &str| rejected_in_json::<trace::ExportTraceServiceRequest>(body.as_bytes());
+        assert_eq!(
+            rejected(r#"{"partialSuccess":{"rejectedSpans":"3"}}"#),
+            Some(3)
+        );
+        assert_eq!(
+            rejected(r#"{"partialSuccess":{"rejectedSpans":3}}"#),
+            Some(3)
+        );
+        assert_eq!(rejected("{}"), None);
+    }
 
     #[test]
     fn only_the_failures_that_the_specification_lists_are_retried() {

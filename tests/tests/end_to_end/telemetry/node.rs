@@ -215,6 +215,33 @@ fn the_standard_variables_select_endpoint_name_and_sampler() {
 }
 
 #[test]
+fn the_protocol_http_json_exports_json() {
+    let (directory, server) = (tempfile::tempdir().unwrap(), HttpServer::start(ok));
+    let (jaeger, collector) = (Jaeger::start(), HttpServer::start(ok));
+    let variables = [
+        (
+            "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
+            &*format!("{}/v1/traces", jaeger.otlp_http_url()),
+        ),
+        ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json"),
+    ];
+    let mut node = start_fetcher(directory.path(), &server, &variables);
+    let url = format!("http://{}/", server.host());
+    jaeger.wait_for_trace(&fetch(&node, &url, None), TIMEOUT, |it| {
+        !it.named("GET").is_empty()
+    });
+
+    // Jaeger would also have accepted protobuf.
+    node.stop();
+    let otlp = format!("http://{}", collector.host());
+    node.start_with(&["--otlp", &otlp]);
+    node.await_ready();
+    fetch(&node, &url, None);
+    let export = tests::wait::until("an export", TIMEOUT, || collector.requests().pop());
+    assert_eq!(export.header("content-type"), Some("application/json"));
+}
+
+#[test]
 fn histograms_count_requests_commits_flushes_turns_and_service_calls() {
     let (directory, server) = (tempfile::tempdir().unwrap(), HttpServer::start(ok));
     // An invalid endpoint in the environment must not stop the node.
