@@ -31,6 +31,8 @@ pub const NO_RESPONDERS: &str = "Troupe-Nobody-Listens";
 pub const RETURNED: &str = "Troupe-Returned";
 /// Announces to a shard's leader that a node is about to unsubscribe from the service subject in this header.
 pub const LEAVING: &str = "Troupe-Leaving";
+/// Announces to a shard's leader that a node receives the service subject in this header for a host.
+pub const HOSTING: &str = "Troupe-Hosting";
 /// The idempotency key of a service request, which is the same for all attempts. It has the same name as in HTTP.
 pub const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 /// The attempt number of a service request, starting at 1.

@@ -45,8 +45,8 @@ struct BoardState {
     /// The log ends that each node last sent, including this one.
     log_ends: BTreeMap<NodeId, Received<LogEnds>>,
     cluster: Option<ClusterId>,
-    /// When another node was last seen to have restarted.
-    restart: Option<Instant>,
+    /// When another node was last seen to have restarted, or to be back from a silence.
+    comeback: Option<Instant>,
     /// The report of another process with this node's id.
     duplicate: Option<Report>,
     /// The latest notice that this node was removed.
@@ -115,7 +115,7 @@ impl HeartbeatBoard {
         match heartbeat {
             Heartbeat::Seeking(message) if message.node != self.local => {
                 if state.reports.remove(&message.node).is_some() {
-                    state.restart = Some(at);
+                    state.comeback = Some(at);
                 }
                 state.seeking.insert(message.node, Received { message, at });
             }
@@ -127,8 +127,11 @@ impl HeartbeatBoard {
                     .extend(health.map(|health| (message.node, health)));
                 let process = message.process;
                 let earlier = state.reports.insert(message.node, Received { message, at });
-                if earlier.is_some_and(|earlier| earlier.message.process != process) {
-                    state.restart = Some(at);
+                let is_interrupted = |earlier: Received<Report>| {
+                    earlier.message.process != process || at - earlier.at >= self.silent_after
+                };
+                if earlier.is_none_or(is_interrupted) {
+                    state.comeback = Some(at);
                 }
             }
             Heartbeat::Report(message) if self.is_duplicate(&message) => {
@@ -289,13 +292,13 @@ impl HeartbeatBoard {
         }
     }
 
-    /// Returns whether another node has restarted after `since`, or has fallen silent within the last ten minutes.
+    /// Returns whether another node has restarted or ended a silence after `since`, or has fallen silent within the last ten minutes.
     /// The bus may deliver messages to a machine that has stopped for minutes before it notices.
     pub(crate) fn has_lost_node(&self, since: Instant) -> bool {
         const RECENT: Duration = Duration::from_secs(600);
         let state = self.state.lock();
         let is_silent = |received: &Received<Report>| received.at.elapsed() >= self.silent_after;
-        state.restart.is_some_and(|at| at >= since)
+        state.comeback.is_some_and(|at| at >= since)
             || state.recent_member_reports(RECENT).any(is_silent)
     }
 

@@ -49,7 +49,7 @@ struct PendingRequests {
     listens: watch::Sender<bool>,
     pauses: pauses::Pauses,
     absences: absences::Absences,
-    /// The services for which a host has reported, so that their requests pass through nodes.
+    /// The services for which a host has reported or a node has announced one, so that their requests pass through nodes.
     hosted: Mutex<BTreeSet<Address>>,
     waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>>,
 }

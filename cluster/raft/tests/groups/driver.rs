@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::common::workers::{address, deploy, message_id, send};
-use crate::common::{Machine, TIMEOUT, config, config_apart, eventually};
+use crate::common::{
+    Machine, TIMEOUT, await_leader, config, config_apart, eventually, machines, start_all,
+};
 use bytes::Bytes;
 use cluster::engine::model::Do;
 use cluster::record::MessageFate;
@@ -114,6 +116,43 @@ async fn an_external_service_is_retried_until_it_replies() {
         matches!(fate().await, MessageFate::Acknowledged { .. })
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_to_a_host_is_repeated_after_a_brief_silence_of_a_node() {
+    let network = MemoryNetwork::default();
+    let machines = machines(&network, 3);
+    let nodes = start_all(&machines, SHARDS).await;
+    deploy(&nodes[0], SHARDS).await;
+    let to = Address::bare(Namespace::default(), "Mailer").unwrap();
+    let shard = shard_of(&to, SHARDS);
+    let leader = await_leader(&nodes, shard).await;
+    let (outside, subjects) = (network.bus(NodeId(99)), nodes[leader].subjects());
+    let subject = subjects.service(&to);
+    let calls = outside.subscribe(subject.pattern(), SubscribeOptions::default());
+    let mut calls = calls.await.unwrap();
+    submit(
+        &nodes[leader],
+        1,
+        &to,
+        Body::from_data(vm::Data::text("hello")),
+    )
+    .await;
+    calls.receive().await.unwrap();
+
+    // No host has reported to this leader, and the silence is over before it first checks the request.
+    let mut notice = Headers::new();
+    notice
+        .set(transport::headers::HOSTING, subject.to_string())
+        .unwrap();
+    let announced = outside.publish(subjects.answer(shard, "hosting"), notice, Bytes::new());
+    announced.await.unwrap();
+    let follower = &machines[(leader + 1) % 3];
+    follower.disconnect();
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    follower.reconnect();
+    let repeated = tokio::time::timeout(Duration::from_secs(5), calls.receive()).await;
+    assert!(repeated.is_ok(), "the request waits for its timeout");
 }
 
 /// An HTTP client that records its requests and responds with `created`.

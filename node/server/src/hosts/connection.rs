@@ -12,7 +12,7 @@ use api::socket::{HostFrame, HostFrameType, NodeFrame, VERSION};
 use cluster::Outcome;
 use cluster::dispatch::{HostEvent, HostReport, RequestEvent};
 use cluster::outcome::Receipt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use tokio::time::{Interval, MissedTickBehavior};
@@ -160,14 +160,17 @@ impl Connection {
     }
 
     /// Waits for a request, a withdrawal or a commit. It can be cancelled without losing one. Returns true if
-    /// [`Connection::return_overdue`] is due.
+    /// [`Connection::maintain`] is due.
     pub(crate) async fn wait(&mut self) -> bool {
         let has_queue = !self.intake.is_empty();
         // The last message was full.
         if has_queue && self.has_room() {
             return false;
         }
+        let announcement = self.intake.next_announcement();
+        let announcement = announcement.map(tokio::time::sleep_until);
         tokio::select! {
+            Some(()) = OptionFuture::from(announcement) => return true,
             Some(step) = self.steps.next() => self.finish(step),
             () = self.intake.receive() => {}
             Some(notice) = self.withdrawals.receive() => {
@@ -181,9 +184,10 @@ impl Connection {
         false
     }
 
-    /// Returns requests that the host has had no room for to the leader.
-    pub(crate) async fn return_overdue(&mut self) {
+    /// Returns requests that the host has had no room for to the leader, and notifies it of the host.
+    pub(crate) async fn maintain(&mut self) {
         self.intake.return_overdue().await;
+        self.intake.announce().await;
     }
 
     /// Returns the frames that are ready to be sent, as one message.

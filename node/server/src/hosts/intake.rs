@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cluster::message::Caller;
 use futures::FutureExt;
 use tokio::time::Instant;
-use transport::headers::{LEAVING, RETURNED};
+use transport::headers::{HOSTING, LEAVING, RETURNED};
 use transport::{
     Address, BusError, BusMessage, Headers, MessageId, ShardId, SubscribeOptions, Subscription,
 };
@@ -27,12 +27,15 @@ const HOLD_MAX: Duration = Duration::from_secs(3);
 const LEAVE_DEADLINE: Duration = Duration::from_millis(500);
 /// The time for messages that preceded the confirmation to pass through the bus adapter.
 const LEAVE_SETTLE: Duration = Duration::from_millis(10);
+/// How often the leader is notified of the host. A new leader must know of it before a request has gone unanswered for long.
+const ANNOUNCE_EVERY: Duration = Duration::from_secs(2);
 
 pub(super) struct Intake {
     gateway: Arc<Gateway>,
     service: Address,
     shard: ShardId,
     subscription: Option<Subscription>,
+    next_announcement: Instant,
     /// The requests and their times of arrival.
     queue: FairQueue<(Instant, BusMessage)>,
 }
@@ -44,6 +47,7 @@ impl Intake {
             service,
             shard,
             subscription: None,
+            next_announcement: Instant::now(),
             queue: FairQueue::new(),
         }
     }
@@ -61,6 +65,31 @@ impl Intake {
                 .await?,
         );
         Ok(())
+    }
+
+    /// Returns when [`Intake::announce`] is due, if the host takes requests.
+    pub(super) fn next_announcement(&self) -> Option<Instant> {
+        self.subscription.as_ref().map(|_| self.next_announcement)
+    }
+
+    /// Notifies the leader that the service's requests pass through nodes, so that it repeats those that a lost node has held.
+    pub(super) async fn announce(&mut self) {
+        if self
+            .next_announcement()
+            .is_none_or(|due| due > Instant::now())
+        {
+            return;
+        }
+        self.next_announcement = Instant::now() + ANNOUNCE_EVERY;
+        let subjects = self.gateway.groups().subjects();
+        let notice = header(HOSTING, subjects.service(&self.service).as_str());
+        let leader = subjects.answer(self.shard, "hosting");
+        // The next announcement makes up for a lost one.
+        let _ = self
+            .gateway
+            .bus()
+            .publish(leader, notice, Bytes::new())
+            .await;
     }
 
     /// Waits for requests and queues them. It can be cancelled without losing one.

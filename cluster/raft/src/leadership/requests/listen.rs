@@ -60,6 +60,12 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
             let _ = bus.respond(&message, Headers::new(), Bytes::new()).await;
             continue;
         }
+        if let Some(subject) = message.headers.get(transport::headers::HOSTING) {
+            if let Ok(Route::Service(service)) = parts.router.endpoint.subjects.parse(subject) {
+                pending.hosted().insert(service);
+            }
+            continue;
+        }
         let Some(request) = request_of(&parts, &message) else {
             continue;
         };

@@ -153,8 +153,8 @@ async fn serve(
                     return end;
                 }
             }
-            is_overdue = connection.wait() => if is_overdue {
-                connection.return_overdue().await;
+            is_due = connection.wait() => if is_due {
+                connection.maintain().await;
             },
             _ = pings.tick() => match (is_reading, heard.elapsed() > SILENCE) {
                 (true, true) => return End::Silent,
