@@ -30,13 +30,15 @@ pub(crate) enum Bug {
     IgnoresOldLeaders,
     /// A crash loses the unflushed changes of a group's last shard, but keeps those of its other shards.
     ShardsFlushApart,
+    /// A store reads the values of a damaged value file as absent. Only the mixed faults damage one.
+    HiddenValueLoss,
     /// A bug injected into the state machine or into the code that splits groups.
     Core(Mutant),
 }
 
 impl Bug {
     /// All bugs, each with the seed that last exposed it. The search starts there.
-    pub(crate) const ALL: [(Self, u64); 30] = [
+    pub(crate) const ALL: [(Self, u64); 31] = [
         (Self::SkippedFlush, 4),
         (Self::EarlyVote, 0),
         (Self::StoreDisorder, 1),
@@ -53,6 +55,7 @@ impl Bug {
         (Self::ProbeEndsLease, 0),
         (Self::IgnoresOldLeaders, 0),
         (Self::ShardsFlushApart, 2),
+        (Self::HiddenValueLoss, 0),
         (Self::Core(Mutant::LocalSkipsNumber), 0),
         (Self::Core(Mutant::LocalSkipsHybridTime), 2),
         (Self::Core(Mutant::BudgetReadsClock(0)), 1),

@@ -260,10 +260,13 @@ fn order(adds: &[Add], all: &ClusterState) {
 fn equal_replicas(world: &mut World) {
     let repaired = world.machines.iter().position(|one| one.was_repaired());
     assert_eq!(repaired, None, "a machine lost acknowledged entries");
-    // Only a quarantine or a recovery sets state aside.
+    // Only a quarantine, a recovery or the rebuild after a loss of files sets state aside.
     if !world.has_ended {
         let has_aside = |one: &Machine| one.stores.groups().unwrap().iter().any(|it| it.is_aside());
-        let diverged = world.machines.iter().position(has_aside);
+        let diverged = world
+            .machines
+            .iter()
+            .position(|one| !one.has_lost_files && has_aside(one));
         assert_eq!(diverged, None, "a machine has quarantined a replica");
     }
     let mut found: BTreeMap<ShardId, BTreeSet<(u64, String)>> = BTreeMap::new();

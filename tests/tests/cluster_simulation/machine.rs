@@ -23,6 +23,7 @@ use transport::span::NoSpans;
 use transport::{ClusterName, ShardId};
 
 use crate::apply::{ApplyTasks, Stalled};
+use crate::bug::Bug;
 use crate::bus;
 use crate::checkouts::programs::SharingEngine;
 use crate::disk::{CrashTrigger, DiskBug, SimulatedDisk};
@@ -31,6 +32,7 @@ use crate::network::{self, Network};
 use crate::shape::Shape;
 use crate::stores::{SplitCrashes, StoreBug, TracedStores};
 use crate::trace::Trace;
+use crate::value_files::ValueFiles;
 use crate::votes::Votes;
 use crate::writers::Writers;
 use crate::{NODES, SHARDS};
@@ -42,6 +44,7 @@ pub(crate) struct Machine {
     /// The number of times that the machine has been started.
     pub(crate) incarnations: u64,
     pub(crate) stores: MemoryStores,
+    pub(crate) value_files: ValueFiles,
     /// How far the machine's wall clock is ahead of simulated time.
     pub(crate) ahead_ms: Arc<AtomicU64>,
     /// A large error of the wall clock, in addition.
@@ -115,6 +118,7 @@ impl Machine {
             incarnation: None,
             incarnations: 0,
             stores: MemoryStores::new(FlushMode::OnDemand),
+            value_files: ValueFiles::new(trace.clone(), shape.bug == Bug::HiddenValueLoss),
             ahead_ms: Arc::new(AtomicU64::new(random.below(200) as u64)),
             step_ms: Arc::default(),
             flush_ms: Arc::default(),
@@ -235,6 +239,7 @@ impl Machine {
             payload_disk: Arc::new(disk(&self.payloads, "payloads")),
             stores: Arc::new(TracedStores {
                 inner: self.stores.clone(),
+                files: self.value_files.clone(),
                 machine: name.machine,
                 trace: self.trace.clone(),
                 writers: self.writers.clone(),
@@ -319,7 +324,15 @@ impl Machine {
     pub(crate) fn lose_store(&mut self) {
         self.crash();
         self.stores = MemoryStores::new(FlushMode::OnDemand);
+        self.value_files.clear();
         self.has_lost_files = true;
+    }
+
+    /// Crashes the machine, which then restarts without a value file, or without its end. Returns the number of lost values.
+    pub(crate) fn damage_value_file(&mut self, random: &mut Random) -> usize {
+        self.crash();
+        self.has_lost_files = true;
+        self.value_files.damage_one(&self.stores, random)
     }
 
     /// Crashes the machine, which then restarts without the payloads that its log refers to.
@@ -345,6 +358,7 @@ impl Machine {
         self.trace.record(format_args!("restore {}", self.number));
         (self.identity, self.log) = (copy.identity, copy.log);
         (self.payloads, self.stores) = (copy.payloads, copy.stores);
+        self.value_files.clear();
         self.votes = Votes::default();
         self.has_lost_files = true;
     }

@@ -43,6 +43,7 @@ mod splits;
 mod stored;
 mod stores;
 mod trace;
+mod value_files;
 mod votes;
 mod world;
 mod writers;
@@ -154,6 +155,9 @@ fn prepare_process() {
 /// Runs one seed in this process.
 fn run(seed: u64, bug: Bug) {
     prepare_process();
+    if bug == Bug::HiddenValueLoss {
+        return println!("{REPORT}{}", mixtures::run_with(seed, bug));
+    }
     let mut world = World::new(seed, bug);
     world.run();
     let backups = checks::check(&mut world);

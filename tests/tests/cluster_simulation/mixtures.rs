@@ -1,16 +1,18 @@
 //! Lets each seed draw its own mixture of faults, which overlap with each other, with splits and with deploys.
 //!
 //! A run has only some of the short faults, so that the others do not hide their effects. It may also have slow flushes
-//! on any set of machines, clock steps in both directions, and a machine whose disks return from an earlier copy.
+//! on any set of machines, clock steps in both directions, a machine whose disks return from an earlier copy, and one that
+//! loses value files.
 
 use std::sync::atomic::Ordering;
 
 use tests::random::Random;
 use transport::ShardId;
 
+use crate::bug::Bug;
 use crate::faults::{self, Faults};
 use crate::machine::{DiskCopy, Machine};
-use crate::world::World;
+use crate::world::{FAULTY_MS, World};
 use crate::{NODES, SHARDS, checks};
 
 const HOUR_MS: i64 = 3_600_000;
@@ -29,6 +31,8 @@ const ELECTION_FLUSHES: u64 = 10;
 const CHANGE_EVERY_MS: usize = 1_500;
 /// Enough time for a node to report its progress, and for the others to store it.
 const REMEMBERED_MS: u64 = 2_500;
+/// The most value files that a run damages.
+const DAMAGED_FILES_MAX: usize = 3;
 
 #[derive(Debug)]
 struct Kinds {
@@ -37,6 +41,7 @@ struct Kinds {
     has_slow_flushes: bool,
     has_clock_steps: bool,
     has_old_copy: bool,
+    has_lost_values: bool,
 }
 
 /// The worst time for a restore: `absent` has missed some writes, and the only other machine that has them crashes.
@@ -54,6 +59,11 @@ pub(crate) struct Mixture {
     restore: Option<Restore>,
     /// The machine that keeps a wrong clock through a restart. If most did, no node could distinguish that from a long downtime.
     wrong_at_boot: usize,
+    /// The only machine that loses data, because a group needs an operator if two have.
+    lossy: usize,
+    /// The times at which it loses a value file.
+    damages_ms: Vec<u64>,
+    lost_values: usize,
 }
 
 impl Mixture {
@@ -64,9 +74,13 @@ impl Mixture {
                 has_slow_flushes: random.below(2) == 0,
                 has_clock_steps: random.below(2) == 0,
                 has_old_copy: random.below(2) == 0,
+                has_lost_values: random.below(2) == 1,
             },
             restore: None,
             wrong_at_boot: random.below(NODES),
+            lossy: random.below(NODES),
+            damages_ms: Vec::new(),
+            lost_values: 0,
             random,
         }
     }
@@ -75,12 +89,23 @@ impl Mixture {
     pub(crate) fn prepare(&mut self, world: &mut World) {
         world.trace.record(format_args!("{:?}", self.kinds));
         world.faults.restrict_to(self.kinds.short);
-        if !self.kinds.has_old_copy {
-            return;
+        // A drain can leave a group with one voter, and a loss of its data needs an operator's recovery.
+        if self.kinds.has_old_copy || self.kinds.has_lost_values {
+            world.operator.may_drain = false;
         }
-        // A drain can leave a group with one voter, and an old copy of that one needs an operator's recovery.
-        world.operator.may_drain = false;
-        let machine = self.random.below(NODES);
+        if self.kinds.has_old_copy {
+            self.plan_restore(world);
+        }
+        if self.kinds.has_lost_values {
+            for _ in 0..=self.random.below(DAMAGED_FILES_MAX) {
+                let after_ms = self.random.below(FAULTY_MS as usize) as u64;
+                self.damages_ms.push(world.trace.now_ms() + 1 + after_ms);
+            }
+        }
+    }
+
+    fn plan_restore(&mut self, world: &mut World) {
+        let machine = self.lossy;
         let copy = world.machines[machine].copy();
         world.machines[machine].crash();
         world.until("the copied machine is back", |world| {
@@ -103,10 +128,15 @@ impl Mixture {
         if self.kinds.has_slow_flushes && self.random.below(CHANGE_EVERY_MS) == 0 {
             self.slow_down(machines);
         }
+        self.step_restore(now_ms, machines, faults);
+        if self.damages_ms.contains(&now_ms) {
+            self.lost_values += machines[self.lossy].damage_value_file(&mut self.random);
+            faults.allow_restart(self.lossy);
+        }
+        // Last, because it corrects the clocks of the machines that have just crashed.
         if self.kinds.has_clock_steps {
             self.step_clocks(machines);
         }
-        self.step_restore(now_ms, machines, faults);
     }
 
     /// Makes the flushes of some machines slow and those of the others fast. Returns the time of a slow one.
@@ -211,14 +241,30 @@ fn check_time(world: &mut World) {
 
 /// Plays the mixture of a seed, and returns a summary.
 pub(crate) fn run(seed: u64) -> String {
-    let mut world = World::with_mixture(seed);
+    run_with(seed, Bug::None)
+}
+
+pub(crate) fn run_with(seed: u64, bug: Bug) -> String {
+    let mut world = World::with_mixture(seed, bug);
     world.run();
+    // With the bug, nothing is repaired, and the other checks must show the harm.
+    if bug == Bug::None {
+        world.until("the replicas that lost values are rebuilt", |world| {
+            world
+                .machines
+                .iter()
+                .all(|it| it.value_files.is_intact() && it.is_ready())
+        });
+    }
     checks::check(&mut world);
     if let Some(market) = world.market.take() {
         market.check(&mut world);
     }
     let mut mixture = world.mixture.take().unwrap();
     let mut summary = format!("seed {seed}, {:?}", mixture.kinds);
+    if mixture.kinds.has_lost_values {
+        summary += &format!(", {} lost values", mixture.lost_values);
+    }
     if mixture.kinds.has_clock_steps {
         check_time(&mut world);
     }

@@ -1,5 +1,5 @@
 //! Wraps the in-memory state stores to trace every commit, and to crash the machine at each step of a split. A crash
-//! loses unflushed commits.
+//! loses unflushed commits. Large values are read through `value_files`.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +17,7 @@ use transport::ShardId;
 use crate::disk::CrashTrigger;
 use crate::heirs::NewStores;
 use crate::trace::Trace;
+use crate::value_files::{ThroughFiles, ValueFiles};
 use crate::writers::Writers;
 
 /// An injected bug in what a crash leaves of a store.
@@ -40,6 +41,7 @@ pub(crate) struct SplitCrashes {
 /// A machine's state stores, from one start until the next crash.
 pub(crate) struct TracedStores {
     pub(crate) inner: MemoryStores,
+    pub(crate) files: ValueFiles,
     pub(crate) machine: usize,
     pub(crate) trace: Trace,
     pub(crate) writers: Writers,
@@ -51,6 +53,8 @@ impl StoreProvider for TracedStores {
     fn open(&self, group: GroupId) -> Result<Box<dyn StateStore>, StoreError> {
         Ok(Box::new(TracedStore {
             inner: self.inner.open(group)?,
+            files: self.files.clone(),
+            large: Vec::new(),
             label: format!("{} {group}", self.machine),
             changes: blake3::Hasher::new(),
             trace: self.trace.clone(),
@@ -66,13 +70,19 @@ impl StoreProvider for TracedStores {
     fn remove(&self, group: GroupId) -> Result<(), StoreError> {
         let machine = self.machine;
         self.trace.record(format_args!("remove {machine} {group}"));
+        self.files.remove(group);
         self.inner.remove(group)
     }
 
     fn set_aside(&self, group: GroupId) -> Result<bool, StoreError> {
         let machine = self.machine;
         self.trace.record(format_args!("aside {machine} {group}"));
+        self.files.remove(group);
         self.inner.set_aside(group)
+    }
+
+    fn damage(&self, group: GroupId) -> Option<Arc<str>> {
+        self.files.damage(group)
     }
 
     fn unflushed_bytes(&self) -> u64 {
@@ -86,6 +96,9 @@ impl StoreProvider for TracedStores {
 
 struct TracedStore {
     inner: Box<dyn StateStore>,
+    files: ValueFiles,
+    /// The values of the open unit that belong in a file.
+    large: Vec<Pair>,
     /// The machine number and Raft group, as shown in the trace.
     label: String,
     changes: blake3::Hasher,
@@ -106,10 +119,19 @@ impl TracedStore {
         self.shards.extend(own.map(|(shard, _)| shard));
     }
 
+    fn note_put(&mut self, key: &[u8], value: &Bytes) {
+        self.note(key, value);
+        if ValueFiles::is_large(value) {
+            self.large
+                .push((Bytes::copy_from_slice(key), value.clone()));
+        }
+    }
+
     fn divide(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
         let is_created = self.inner.split(at, child)?;
         if let Some((group, _)) = child.filter(|_| is_created) {
             self.new_stores.record(self.machine, group);
+            self.files.share(self.group, group);
         }
         Ok(is_created)
     }
@@ -122,22 +144,22 @@ impl TracedStore {
 
 impl StateRead for TracedStore {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.inner.get(key)
+        self.files.get(self.group, &*self.inner, key)
     }
 
     fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
-        self.inner.scan_range(range)
+        self.files.check(self.group, self.inner.scan_range(range)?)
     }
 }
 
 impl StateStore for TracedStore {
     fn put(&mut self, key: &[u8], value: Bytes) {
-        self.note(key, &value);
+        self.note_put(key, &value);
         self.inner.put(key, value);
     }
 
     fn put_new(&mut self, key: &[u8], value: Bytes) {
-        self.note(key, &value);
+        self.note_put(key, &value);
         self.inner.put_new(key, value);
     }
 
@@ -156,12 +178,15 @@ impl StateStore for TracedStore {
         for shard in std::mem::take(&mut self.shards) {
             self.writers.record(shard, self.group, entries);
         }
+        let large = std::mem::take(&mut self.large);
+        self.files.append(self.group, self.inner.flushed(), large);
         self.inner.commit(index)
     }
 
     fn rollback(&mut self) {
         self.changes = blake3::Hasher::new();
         self.shards.clear();
+        self.large.clear();
         self.inner.rollback();
     }
 
@@ -190,7 +215,11 @@ impl StateStore for TracedStore {
     }
 
     fn reader(&self) -> Arc<dyn StateReader> {
-        self.inner.reader()
+        Arc::new(ThroughFiles {
+            inner: self.inner.reader(),
+            group: self.group,
+            files: self.files.clone(),
+        })
     }
 
     fn replace(
@@ -200,7 +229,18 @@ impl StateStore for TracedStore {
     ) -> Result<(), StoreError> {
         let label = &self.label;
         self.trace.record(format_args!("install {label} {index}"));
-        self.inner.replace(index, pairs)
+        let mut large = Vec::new();
+        let mut pairs = pairs.inspect(|pair| {
+            large.extend(
+                pair.iter()
+                    .filter(|it| ValueFiles::is_large(&it.1))
+                    .cloned(),
+            );
+        });
+        self.inner.replace(index, &mut pairs)?;
+        self.files.remove(self.group);
+        self.files.append(self.group, 0, large);
+        Ok(())
     }
 
     fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {

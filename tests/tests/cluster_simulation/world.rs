@@ -43,7 +43,7 @@ const ADDS: u64 = 30;
 /// The number of further requests of each client after a recovery or a quarantine.
 const MORE_ADDS: u64 = 3;
 /// The duration of the fault phase.
-const FAULTY_MS: u64 = 8_000;
+pub(crate) const FAULTY_MS: u64 = 8_000;
 /// The longest simulated time that any wait may take while no faults are active.
 const TIMEOUT_MS: u64 = 60_000;
 
@@ -107,9 +107,10 @@ impl World {
     }
 
     /// Creates a world in which every group has three replicas, so that it survives the restore of one.
-    pub(crate) fn with_mixture(seed: u64) -> Self {
+    pub(crate) fn with_mixture(seed: u64, bug: Bug) -> Self {
         let mut random = Random::new(seed);
         let mut shape = Shape::new(seed, &mut random, Bug::None);
+        shape.bug = bug;
         (shape.replicas, shape.distance_ms) = (NODES, 0);
         (shape.opening, shape.ending) = (None, Ending::None);
         shape.semantics = vm::semantics::LATEST;
