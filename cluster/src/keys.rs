@@ -164,6 +164,7 @@ pub(crate) const SYSTEM_RELEASE: u8 = b'<';
 pub(crate) const SYSTEM_ROLLOUT: u8 = b'>';
 pub(crate) const SYSTEM_START: u8 = b'?';
 pub(crate) const SYSTEM_CLOCKS: u8 = b'+';
+pub(crate) const SYSTEM_GAPS: u8 = b';';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {

@@ -191,6 +191,9 @@ pub const CHANNEL_BATCH_PARCELS: usize = 1024;
 /// The number of a worker's deferred jobs in a shard at which its stream waits: enough to keep background work busy.
 pub const STREAM_QUEUE_JOBS_MAX: u64 = 1_000;
 
+/// The number of gaps in subjects that the system group retains. They share one record, which every new gap rewrites.
+pub(crate) const SUBJECT_GAPS_MAX: usize = 256;
+
 /// The number of command budgets that a batch of a stream may spend, about 8 ms of script. With less, the fixed cost of log
 /// entries would dominate in groups of few shards.
 pub const STREAM_BATCH_SHARES: u64 = 4;

@@ -3,6 +3,7 @@
 //! Only `apply` changes the state, and it is deterministic. Node liveness is not part of it.
 
 mod command;
+mod gaps;
 mod invariants;
 mod job;
 mod jobs;
@@ -26,6 +27,7 @@ pub use command::{
     ActivateNames, Adoption, DeployedBy, Initialise, NewGroup, NewRollout, SystemCommand,
     SystemEntry, SystemOutcome,
 };
+pub use gaps::{GapCause, SubjectGap};
 pub use job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
 pub use pause::Pause;
 pub use release::{Release, ReleaseContent, ReleasedWorker, Rollout, RolloutKind, RolloutRecord};
@@ -168,6 +170,7 @@ impl System {
             Command::RedactJob(job) => jobs::redact(current, store, job),
             Command::CancelJob(id) => self.cancel_job(*id),
             Command::MarkErasure => self.mark_erasure(),
+            Command::RecordGap(gap) => gaps::record(current, store, gap),
         }
     }
 

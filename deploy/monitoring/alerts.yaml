@@ -88,6 +88,16 @@ groups:
             expired certificate or an invalid secrets file. Run `troupe doctor`.
           runbook_url: docs/operate/troubleshooting.md#troupenodeproblem
 
+      - alert: TroupeSubscriptionGap
+        expr: max by (troupe_cluster) (troupe_subscription_gaps) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A worker may have lost messages of its subject.
+          description: >-
+            Subjects in {{ $labels.troupe_cluster }} had {{ $value }} gaps within a day. Run `troupe doctor`.
+          runbook_url: docs/operate/troubleshooting.md#troupesubscriptiongap
+
       - alert: TroupeDescriptorsLow
         expr: process_open_fds{troupe_cluster!=""} / process_max_fds > 0.8
         for: 5m

@@ -155,6 +155,21 @@ tests:
           - { labels: '{troupe_cluster="a", instance="1", severity="warning"}', value: 1 }
           - { labels: '{troupe_cluster="a", instance="2", severity="warning"}', value: 1 }
 
+  - name: TroupeSubscriptionGap
+    interval: 1m
+    input_series:
+      - { series: 'troupe_subscription_gaps{troupe_cluster="a", instance="1"}', values: 0 0 1 1 }
+      - { series: 'troupe_subscription_gaps{troupe_cluster="a", instance="2"}', values: 0 0 1 1 }
+      - { series: 'troupe_subscription_gaps{troupe_cluster="b", instance="1"}', values: 0x3 }
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeSubscriptionGap", alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeSubscriptionGap", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", severity="warning"}', value: 1 }
+
   - name: TroupeDescriptorsLow
     interval: 1m
     input_series:

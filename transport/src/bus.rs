@@ -207,6 +207,11 @@ pub trait Bus: Send + Sync + 'static {
         self.state() == BusState::Connected
     }
 
+    /// Returns a number that grows whenever subscriptions may have lost messages that they could not count, as at a reconnect.
+    fn interruptions(&self) -> u64 {
+        0
+    }
+
     /// Returns the patterns whose subscriptions the server currently rejects. The bus retries them until they are
     /// accepted.
     fn rejected_patterns(&self) -> Vec<String> {

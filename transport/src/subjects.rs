@@ -207,6 +207,14 @@ impl Subjects {
         self.build(&format!("shard.{shard}.streams"))
     }
 
+    /// `troupe.C.shard.N.reader.NS.NAME.ROLE`: requests among the nodes that can read a worker's subject. `N` is its home shard.
+    #[must_use]
+    pub fn subject_reader(&self, home: ShardId, worker: &Address, role: &str) -> Subject {
+        let namespace = token::encode(worker.namespace().as_str());
+        let (name, role) = (token::encode(worker.name()), token::encode(role));
+        self.build(&format!("shard.{home}.reader.{namespace}.{name}.{role}"))
+    }
+
     /// `troupe.C.answer.SHARD.TOKEN`: responses to one of a shard's requests to services.
     #[must_use]
     pub fn answer(&self, shard: ShardId, token: &str) -> Subject {

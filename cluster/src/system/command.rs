@@ -218,6 +218,8 @@ pub enum SystemCommand {
     },
     /// Makes all nodes wipe erased data from their files, also those without a shard. Requires semantics version 8.
     MarkErasure,
+    /// Record that a worker may have lost messages of its subject, or extend that record. Requires semantics version 8.
+    RecordGap(super::gaps::SubjectGap),
 }
 
 /// Everything that a deploy, rollback or undeploy changes.

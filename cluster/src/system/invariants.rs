@@ -39,7 +39,7 @@ impl SystemState {
             );
             assignment.validate(*first)?;
         }
-        Ok(())
+        super::gaps::validate(&self.gaps)
     }
 }
 

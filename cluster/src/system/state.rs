@@ -12,6 +12,7 @@ use transport::{ClusterId, Incarnation, MessageId, Namespace, NodeId, ShardId};
 use vm::Semantics;
 use vm::time_zones::{Release, TimeZones};
 
+use super::gaps::SubjectGap;
 use super::job::Job;
 use super::pause::Pause;
 use super::release::{self, RolloutRecord};
@@ -265,6 +266,8 @@ pub struct SystemState {
     pub starts: BTreeMap<NodeId, NodeStart>,
     /// How often an operator has confirmed the nodes' clocks.
     pub clock_confirmations: u64,
+    /// The latest gaps in the subjects of workers, in the order in which they were last recorded.
+    pub gaps: Vec<SubjectGap>,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -444,6 +447,9 @@ impl SystemState {
                 self.clock_confirmations,
             )));
         }
+        if !self.gaps.is_empty() {
+            hasher.update(&keys::encode_record(&self.gaps));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -526,6 +532,7 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         rollouts: load_family(store, keys::SYSTEM_ROLLOUT)?,
         starts: load_family(store, keys::SYSTEM_START)?,
         clock_confirmations: load_one(store, keys::SYSTEM_CLOCKS)?.unwrap_or(0),
+        gaps: load_one(store, keys::SYSTEM_GAPS)?.unwrap_or_default(),
         zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
 }

@@ -67,7 +67,9 @@ pub struct Node {
     groups: Groups,
     server: Server,
     /// The background tasks, which end with the node.
-    tasks: [JoinHandle<()>; 11],
+    tasks: [JoinHandle<()>; 10],
+    /// The task that ends by itself once `leaving` is set.
+    subscriptions: JoinHandle<()>,
     sink: Option<Arc<OtlpSink>>,
     console: Option<Arc<ConsoleExport>>,
     leaving: watch::Sender<bool>,
@@ -132,7 +134,6 @@ impl Node {
             tasks: [
                 bus_gateway,
                 crate::known_secrets::follow(groups.system()),
-                serve_subscriptions(&gateway, &egress, statuses),
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),
                 collect_programs(&components.deployment),
@@ -142,6 +143,7 @@ impl Node {
                 run_backups(backups, &gateway),
                 crate::gateway::watch_deadlocks(&gateway),
             ],
+            subscriptions: serve_subscriptions(&gateway, &egress, statuses, leaving.subscribe()),
             components,
             egress,
             http,
@@ -163,8 +165,11 @@ impl Node {
     }
 
     /// Transfers leadership, finishes in-flight requests and stops.
-    pub async fn stop(self) {
+    pub async fn stop(mut self) {
         self.leaving.send_replace(true);
+        // The last messages of a subject need this node's groups. After a timeout, the next reader reports the gap.
+        let _ = tokio::time::timeout(LEAVE_DEADLINE, &mut self.subscriptions).await;
+        self.subscriptions.abort();
         self.tasks.iter().for_each(JoinHandle::abort);
         let stopping = self.groups.shutdown_within(self.shutdown_grace);
         let stopped = tokio::time::timeout(LEAVE_DEADLINE + self.shutdown_grace, stopping).await;
@@ -191,6 +196,7 @@ impl Node {
     /// Stops immediately without notifying other nodes, like a killed process.
     pub async fn crash(self) {
         self.groups.abort();
+        self.subscriptions.abort();
         self.tasks.iter().for_each(JoinHandle::abort);
         self.server.abort().await;
     }

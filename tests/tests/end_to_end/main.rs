@@ -40,6 +40,7 @@ mod scripts;
 mod security;
 mod services;
 mod stored_programs;
+mod subjects;
 mod subscriptions;
 mod suspension;
 mod telemetry;

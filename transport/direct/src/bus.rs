@@ -218,6 +218,10 @@ impl Bus for DirectBus {
         self.lane.connection(node).is_some() || self.underlying.reaches(node)
     }
 
+    fn interruptions(&self) -> u64 {
+        self.underlying.interruptions()
+    }
+
     fn rejected_patterns(&self) -> Vec<String> {
         self.underlying.rejected_patterns()
     }

@@ -4,6 +4,7 @@
 //! instead of being buffered. Messages in flight during a disconnect may be lost, or sent after the reconnect.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_nats::Client;
@@ -300,6 +301,12 @@ impl Bus for NatsBus {
 
     fn state(&self) -> BusState {
         self.current_state()
+    }
+
+    fn interruptions(&self) -> u64 {
+        // Unlike the events of the connection, this counter cannot be dropped or coalesced.
+        let connects = self.client.statistics().connects.load(Ordering::Relaxed);
+        connects + self.overruns()
     }
 
     fn rejected_patterns(&self) -> Vec<String> {

@@ -11,7 +11,7 @@ use crate::record::{ReaderEpoch, StreamMark};
 pub struct StreamReader {
     /// The worker, without a key.
     pub name: Address,
-    /// The name of the stream.
+    /// The name of the stream. It is empty for a plain subject, whose reader numbers the messages itself.
     pub stream: String,
     /// A shard accepts nothing from a reader once it has seen a later epoch.
     pub epoch: ReaderEpoch,
@@ -28,6 +28,8 @@ pub struct StreamBatch {
     pub floor: StreamMark,
     /// When the stream was created, in Unix nanoseconds.
     pub created_ns: u64,
+    /// Whether a stream retains the messages. If not, those over a quota are queued in the shard instead of refused.
+    pub is_retained: bool,
     /// The messages.
     pub messages: Vec<StreamMessage>,
 }

@@ -99,7 +99,8 @@ fn find_obstacle(
         return Ok(Some(busy(format!("a deploy of {name} is in progress"))));
     }
     let overload = routing.busy().or(routing.worker_busy(to)?);
-    if let Some(rejection) = overload.or_else(|| routing.over_quota(to)) {
+    let over_quota = || routing.over_quota(to).filter(|_| batch.is_retained);
+    if let Some(rejection) = overload.or_else(over_quota) {
         return Ok(Some(rejection));
     }
     let queued = routing.queued_for(to);

@@ -1,6 +1,7 @@
-//! Delivers messages from a NATS subject to a worker, through the shard of its name.
+//! Delivers messages from NATS to a worker as the last release does, while its nodes may take over.
 //!
-//! Messages are submitted in the order in which they arrive. Rejected ones are logged and counted.
+//! The leader of the name's shard submits them in the order in which they arrive. Rejected ones are logged and counted, but those
+//! that a change of leader loses cannot be.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,69 +1,87 @@
 //! Implements the `subscribe` option, which delivers messages from a NATS subject or JetStream stream to a worker.
 //!
-//! The leader of one shard runs each subscription. During a leader change, two nodes may run it at once. A node failure
-//! may lose messages from a plain subject; each stream message is processed once.
+//! The leader of one shard reads each stream. A subject cannot wait for an election, so its reader does not depend on who leads.
 
 mod feed;
 mod jetstream;
+mod plan;
 mod status;
+mod subject;
+mod subjects;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{ProgramId, SystemState};
+use cluster::SystemState;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use transport::{Address, NodeId, ShardId};
 use vm::options::Subscription;
 
 use crate::gateway::Gateway;
 use crate::outgoing::EgressPolicy;
+use plan::{Plan, plans};
+use status::Registration;
 pub use status::{FailingSubscription, Subscriptions};
+use subject::GapRecorder;
+pub(crate) use subject::{gap_problems, recent_gaps};
+use subjects::Subjects;
 
-/// How often a node checks which subscriptions it should run. Bounds how long one is unserved after an election.
+/// How often a node checks which subscriptions it should run. Bounds how long a stream is unserved after an election.
 const RECONCILE_EVERY: Duration = Duration::from_millis(100);
 
-/// Spawns a task that runs each worker's subscription while this node leads the shard that is chosen for it.
+/// Spawns a task that runs this node's share of the subscriptions. Once `leaving` is set, it hands over its subjects and ends.
 #[must_use]
 pub fn serve_subscriptions(
     gateway: &Arc<Gateway>,
     egress: &Arc<EgressPolicy>,
     statuses: Arc<Subscriptions>,
+    mut leaving: watch::Receiver<bool>,
 ) -> JoinHandle<()> {
     let (gateway, egress) = (Arc::clone(gateway), Arc::clone(egress));
     tokio::spawn(async move {
-        let mut system = gateway.groups().system();
-        let mut running: BTreeMap<Address, Running> = BTreeMap::new();
-        let mut earlier = BTreeMap::new();
-        loop {
-            let state = Arc::clone(&system.borrow_and_update());
-            let current = plans(&state, &egress);
-            reconcile(&gateway, &statuses, &state, &current, &mut running);
-            delete_consumers(&gateway, &state, &earlier, &current);
-            earlier = current;
-            note_rejections(&gateway, &statuses, &running);
-            // Deploys wake the loop immediately; leadership changes are polled.
-            let _ = tokio::time::timeout(RECONCILE_EVERY, system.changed()).await;
+        let gaps = Arc::new(GapRecorder::default());
+        let mut subjects = Subjects::new(&gateway, &statuses, &gaps);
+        tokio::select! {
+            never = follow(&gateway, &egress, &statuses, &mut subjects) => match never {},
+            never = gaps.run(&gateway) => match never {},
+            _ = leaving.wait_for(|is_leaving| *is_leaving) => {}
         }
+        subjects.stop().await;
+        gaps.record(&gateway).await;
     })
 }
 
-/// A running subscription, which stops on drop.
-struct Running {
-    statuses: Arc<Subscriptions>,
-    name: Address,
-    plan: Plan,
-    task: JoinHandle<()>,
+async fn follow(
+    gateway: &Arc<Gateway>,
+    egress: &EgressPolicy,
+    statuses: &Arc<Subscriptions>,
+    subjects: &mut Subjects,
+) -> std::convert::Infallible {
+    let mut system = gateway.groups().system();
+    let mut running: BTreeMap<Address, Running> = BTreeMap::new();
+    let mut earlier = None;
+    loop {
+        let state = Arc::clone(&system.borrow_and_update());
+        let current = plans(&state, egress);
+        reconcile(gateway, statuses, &state, &current, &mut running);
+        subjects.reconcile(&state, &current, earlier.as_ref());
+        if let Some(earlier) = &earlier {
+            delete_consumers(gateway, &state, earlier, &current);
+        }
+        earlier = Some(current);
+        note_rejections(gateway, statuses);
+        // Deploys wake the loop immediately; leadership changes are polled.
+        let _ = tokio::time::timeout(RECONCILE_EVERY, system.changed()).await;
+    }
 }
 
-/// How a subscription runs. A change restarts it.
-#[derive(Clone, PartialEq)]
-struct Plan {
-    subscription: Subscription,
-    /// Whether the namespace's policy allows the subscription.
-    is_allowed: bool,
-    /// The program with which the reader of a stream selects instances. `None` if the shard of the name selects them.
-    program: Option<ProgramId>,
+/// A subscription that runs while this node leads a shard, and stops on drop.
+struct Running {
+    _registration: Registration,
+    plan: Plan,
+    task: JoinHandle<()>,
 }
 
 impl Running {
@@ -73,8 +91,9 @@ impl Running {
         name: Address,
         plan: Plan,
     ) -> Running {
-        let status = statuses.register(&name, &plan.subscription);
-        let (to, worker) = (Arc::clone(gateway), name.clone());
+        let registration = statuses.register(&name, &plan.subscription);
+        let status = registration.status();
+        let (to, worker) = (Arc::clone(gateway), name);
         let task = match plan.subscription.clone() {
             _ if !plan.is_allowed => tokio::spawn(async move {
                 let namespace = worker.namespace();
@@ -92,8 +111,7 @@ impl Running {
             }
         };
         Running {
-            statuses: Arc::clone(statuses),
-            name,
+            _registration: registration,
             plan,
             task,
         }
@@ -103,7 +121,6 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         self.task.abort();
-        self.statuses.unregister(&self.name);
     }
 }
 
@@ -126,7 +143,9 @@ fn reconcile(
 ) {
     // A stream forgets the messages that it has had acknowledged, so a paused cluster must not consume any.
     let runs = |name: &Address, plan: &Plan| {
-        !state.is_paused() && is_responsible(gateway, state, name, plan)
+        !state.is_paused()
+            && plan.shared_subject().is_none()
+            && is_responsible(gateway, state, name, plan)
     };
     running
         .retain(|name, served| plans.get(name) == Some(&served.plan) && runs(name, &served.plan));
@@ -173,48 +192,17 @@ fn reader_shard(state: &SystemState, home: ShardId) -> ShardId {
     lightest.map_or(home, |(first, _)| *first)
 }
 
-fn note_rejections(
-    gateway: &Gateway,
-    statuses: &Subscriptions,
-    running: &BTreeMap<Address, Running>,
-) {
+fn note_rejections(gateway: &Gateway, statuses: &Subscriptions) {
     let refused = gateway.bus().rejected_patterns();
-    for (name, served) in running {
-        let is_refused = refused
-            .iter()
-            .any(|pattern| match &served.plan.subscription {
-                Subscription::Subject(subject) => pattern == subject,
-                Subscription::Stream(_) => {
-                    let subject = gateway.groups().subjects().stream(name);
-                    pattern.trim_end_matches(".*") == subject.as_str()
-                }
-            });
-        statuses.set_refused(name, is_refused);
-    }
-}
-
-/// Returns the subscriptions of all deployed workers.
-fn plans(state: &SystemState, egress: &EgressPolicy) -> BTreeMap<Address, Plan> {
-    let mut found = BTreeMap::new();
-    for ((namespace, name), active) in &state.names {
-        let program = state.programs.get(&active.program);
-        let declared = program.and_then(|program| {
-            let mut all = program.subscriptions.iter();
-            all.find(|(worker, _)| worker == name)
-        });
-        let address = Address::bare(namespace.clone(), name.as_str());
-        if let (Some((_, subscription)), Ok(address)) = (declared, address) {
-            let has_reader = matches!(subscription, Subscription::Stream(_))
-                && state.semantics.stores_stream_positions();
-            let plan = Plan {
-                subscription: subscription.clone(),
-                is_allowed: egress.may_subscribe(namespace, subscription),
-                program: has_reader.then_some(active.program),
-            };
-            found.insert(address, plan);
-        }
-    }
-    found
+    statuses.set_refused(|name, subscription| {
+        refused.iter().any(|pattern| match subscription {
+            Subscription::Subject(subject) => pattern == subject,
+            Subscription::Stream(_) => {
+                let subject = gateway.groups().subjects().stream(name);
+                pattern.trim_end_matches(".*") == subject.as_str()
+            }
+        })
+    });
 }
 
 #[cfg(test)]

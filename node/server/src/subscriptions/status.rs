@@ -41,12 +41,33 @@ struct Missed {
 
 pub(super) struct SubscriptionStatus {
     worker: Address,
+    subscription: Subscription,
     source: String,
     /// The reason, if the subscription is failing.
     failure: Mutex<Option<String>>,
     /// Whether the NATS server rejects the subscription. The subscriber itself cannot detect this.
     is_refused: AtomicBool,
     counters: Arc<Counters>,
+}
+
+/// Lists a subscription as served until it is dropped.
+pub(super) struct Registration {
+    all: Arc<Subscriptions>,
+    status: Arc<SubscriptionStatus>,
+}
+
+impl Registration {
+    pub(super) fn status(&self) -> Arc<SubscriptionStatus> {
+        Arc::clone(&self.status)
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        // The worker's next subscription can begin while this one is still ending.
+        let mut served = self.all.served.lock();
+        served.retain(|_, status| !Arc::ptr_eq(status, &self.status));
+    }
 }
 
 /// A failing subscription.
@@ -62,16 +83,17 @@ pub struct FailingSubscription {
 
 impl Subscriptions {
     pub(super) fn register(
-        &self,
+        self: &Arc<Self>,
         worker: &Address,
         subscription: &Subscription,
-    ) -> Arc<SubscriptionStatus> {
+    ) -> Registration {
         let source = match subscription {
             Subscription::Subject(subject) => subject.clone(),
             Subscription::Stream(stream) => format!("jetstream:{stream}"),
         };
         let status = Arc::new(SubscriptionStatus {
             worker: worker.clone(),
+            subscription: subscription.clone(),
             source,
             failure: Mutex::default(),
             is_refused: AtomicBool::new(false),
@@ -80,16 +102,16 @@ impl Subscriptions {
         self.served
             .lock()
             .insert(worker.clone(), Arc::clone(&status));
-        status
+        Registration {
+            all: Arc::clone(self),
+            status,
+        }
     }
 
-    pub(super) fn unregister(&self, worker: &Address) {
-        self.served.lock().remove(worker);
-    }
-
-    /// Records whether the NATS server rejects a worker's subscription.
-    pub(super) fn set_refused(&self, worker: &Address, is_refused: bool) {
-        if let Some(status) = self.served.lock().get(worker) {
+    /// Records which subscriptions the NATS server rejects.
+    pub(super) fn set_refused(&self, is_refused: impl Fn(&Address, &Subscription) -> bool) {
+        for (worker, status) in &*self.served.lock() {
+            let is_refused = is_refused(worker, &status.subscription);
             status.is_refused.store(is_refused, Ordering::Relaxed);
         }
     }
@@ -206,24 +228,24 @@ mod tests {
 
     #[test]
     fn a_failing_subscription_is_listed_until_it_recovers_or_ends() {
-        let all = Subscriptions::default();
+        let all = Arc::new(Subscriptions::default());
         let worker = |name: &str| Address::bare(Namespace::default(), name).unwrap();
         let (orders, prices) = (worker("Orders"), worker("Prices"));
         let stream = all.register(&orders, &Subscription::Stream("ORDERS".to_owned()));
         let subject = all.register(&prices, &Subscription::Subject("prices.>".to_owned()));
         assert!(all.failing().is_empty());
-        stream.set_failing("no stream");
-        subject.set_failing("no bus");
+        stream.status().set_failing("no stream");
+        subject.status().set_failing("no bus");
         let failing = all.failing();
         assert_eq!(failing.len(), 2);
         assert_eq!(failing[0].source, "jetstream:ORDERS");
         assert_eq!(failing[0].reason, "no stream");
-        subject.set_healthy();
+        subject.status().set_healthy();
         assert_eq!(all.failing(), failing[..1]);
-        all.set_refused(&prices, true);
+        all.set_refused(|worker, _| *worker == prices);
         assert_eq!(all.failing()[1].reason, REFUSED);
-        all.set_refused(&prices, false);
-        all.unregister(&orders);
+        all.set_refused(|_, _| false);
+        drop(stream);
         assert!(all.failing().is_empty());
         assert_eq!(all.served(), 1);
     }

@@ -17,12 +17,25 @@ impl Gateway {
         body: cluster::Body,
         trace: Option<&TraceContext>,
     ) -> Result<StreamMessage, GatewayError> {
-        let stamp = self.header(trace, None)?.stamp;
-        let instance = selector.select(stamp.id, &body);
+        let mut message = self.message_to_name(selector.name(), mark, body, trace)?;
+        if let Some(instance) = selector.select(message.stamp.id, &message.body) {
+            message.to = instance;
+        }
+        Ok(message)
+    }
+
+    /// Stamps a message whose instance the shard of `name` selects.
+    pub(crate) fn message_to_name(
+        &self,
+        name: &transport::Address,
+        mark: StreamMark,
+        body: cluster::Body,
+        trace: Option<&TraceContext>,
+    ) -> Result<StreamMessage, GatewayError> {
         Ok(StreamMessage {
             mark,
-            to: instance.unwrap_or_else(|| selector.name().clone()),
-            stamp,
+            to: name.clone(),
+            stamp: self.header(trace, None)?.stamp,
             body,
         })
     }

@@ -26,7 +26,7 @@ use transport::ShardId;
 use super::health::readiness;
 use crate::gateway::Gateway;
 use crate::http::Context;
-use crate::subscriptions::Subscriptions;
+use crate::subscriptions::{Subscriptions, recent_gaps};
 pub use latencies::RequestLatencies;
 pub(in crate::http) use latencies::{RouteLatency, Timed};
 
@@ -81,7 +81,7 @@ impl Collector for Scrape {
         history_metrics(out, groups)?;
         payload_metrics(out, groups)?;
         request_metrics(out, gateway)?;
-        subscription_metrics(out, &context.subscriptions)?;
+        subscription_metrics(out, gateway, &context.subscriptions)?;
         latencies::encode(out, groups.latencies())?;
         workers::encode(out, groups)
     }
@@ -205,8 +205,14 @@ fn log_metrics(out: &mut Encoder<'_>, log: LogStatistics, is_full: bool) -> fmt:
     }
 }
 
-fn subscription_metrics(out: &mut Encoder<'_>, subscriptions: &Subscriptions) -> fmt::Result {
+fn subscription_metrics(
+    out: &mut Encoder<'_>,
+    gateway: &Gateway,
+    subscriptions: &Subscriptions,
+) -> fmt::Result {
     metrics! { out;
+        gauge troupe_subscription_gaps = recent_gaps(gateway).len() as u64,
+            "Periods of the last day in which a worker of the cluster may have lost messages of its subject";
         counter troupe_subscription_missed_total = subscriptions.missed(),
             "Messages that a stream had deleted before they were read";
         counter troupe_subscription_refused_total = subscriptions.rejected(),

@@ -125,6 +125,7 @@ impl Delivery<'_> {
             program: self.program,
             floor,
             created_ns: self.created_ns,
+            is_retained: true,
             messages,
         }));
         self.gateway.propose_after_cut(shard, cut, command).await

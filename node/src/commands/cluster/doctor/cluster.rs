@@ -164,6 +164,11 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
             "subscription",
             "fix the cause; the node retries automatically",
         ),
+        "gap" => (
+            "subscription",
+            "publish those messages again if you can; a subject keeps none, so subscribe to a stream \
+             (`jetstream:NAME`) if each one matters",
+        ),
         "recovery" => (
             "recovery",
             "restart the missing nodes if you can; that node then catches up automatically",

@@ -35,6 +35,7 @@ impl Bench {
             program: program.unwrap().unwrap(),
             floor: mark(floor),
             created_ns: 1000,
+            is_retained: true,
             messages: numbers.iter().map(message).collect(),
         }
     }

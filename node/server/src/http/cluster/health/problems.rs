@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use crate::gateway::Gateway;
 use crate::http::SharedState;
-use crate::subscriptions::Subscriptions;
+use crate::subscriptions::{Subscriptions, gap_problems};
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// Warn if a certificate expires within this many days. Automatic renewal should have replaced it by then.
@@ -92,6 +92,7 @@ fn of_subscriptions(gateway: &Gateway, subscriptions: &Subscriptions) -> Vec<Pro
         .chain(others)
         .chain(missed)
         .map(|text| Problem::error("subscription", text))
+        .chain(gap_problems(gateway))
         .collect()
 }
 

@@ -1,0 +1,116 @@
+//! Consumes a plain NATS subject for a worker: in order, at most once, and with a record of every gap.
+//!
+//! One node reads the subject (`reader`), whichever nodes lead. The others stand by. A reader that stops hands over to one of
+//! them (`handover`). If it disappears instead, the leader of the worker's home shard takes over, and records the gap (`gaps`).
+
+mod delivery;
+mod gaps;
+mod handover;
+mod inlet;
+mod overlap;
+mod reader;
+mod source;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::watch;
+use tokio::time::Instant;
+use transport::{BusError, Headers, SubscribeOptions};
+
+use super::feed::RETRY_DELAY;
+pub(super) use gaps::GapRecorder;
+pub(crate) use gaps::{gap_problems, recent_gaps};
+use reader::Reader;
+pub(super) use source::{Ending, Source};
+use source::{Role, SubjectError};
+
+/// How often the leader of the home shard checks that the reader is present.
+const PING_EVERY: Duration = Duration::from_millis(100);
+/// How long a connected reader may stay silent. Replacing it loses its queue, so a busy one gets time.
+const PING_DEADLINE: Duration = Duration::from_secs(3);
+/// A first reader that begins this soon after the deploy is part of it.
+const DEPLOY_WINDOW: Duration = Duration::from_secs(2);
+
+/// Since when a subscription exists.
+#[derive(Clone, Copy)]
+pub(super) enum Origin {
+    /// This process has seen its deploy.
+    Deployed { at: Instant, at_ms: u64 },
+    /// It is older than this process, or than the upgrade, but not older than its program.
+    Earlier { installed_ms: u64 },
+}
+
+impl Origin {
+    /// Returns the start of the gap before a first reader that begins now.
+    fn unread_since_ms(self) -> Option<u64> {
+        match self {
+            Origin::Deployed { at, at_ms } => (at.elapsed() > DEPLOY_WINDOW).then_some(at_ms),
+            Origin::Earlier { installed_ms } => Some(installed_ms),
+        }
+    }
+}
+
+/// Reads the subject or stands by, until `ending` is set.
+pub(super) async fn serve(
+    source: Source,
+    origin: Origin,
+    mut ending: watch::Receiver<Option<Ending>>,
+) {
+    loop {
+        // A takeover or a handover that is cancelled midway leaves no reader, so the next one records a gap.
+        let reader = tokio::select! {
+            biased;
+            _ = await_ending(&mut ending) => return,
+            reader = stand_by(&source, origin) => reader,
+        };
+        let error = match reader {
+            Ok(reader) => match reader.run(await_ending(&mut ending)).await {
+                Ok(()) => return,
+                Err(error) => error,
+            },
+            Err(error) => error,
+        };
+        tracing::warn!(worker = %source.name, subject = source.subject, %error, "this node does not read the subject");
+        if !matches!(error, SubjectError::Handover(_) | SubjectError::Replaced) {
+            let _ = tokio::time::timeout(RETRY_DELAY, await_ending(&mut ending)).await;
+        }
+    }
+}
+
+async fn await_ending(ending: &mut watch::Receiver<Option<Ending>>) -> Ending {
+    let set = ending.wait_for(Option::is_some).await;
+    set.ok().and_then(|it| *it).unwrap_or(Ending::Stop)
+}
+
+/// Waits until this node has become the reader.
+async fn stand_by(source: &Source, origin: Origin) -> Result<Reader<'_>, SubjectError> {
+    let one_of_all = SubscribeOptions::default().queue_group("standby");
+    let mut offers = source.listen(Role::Standby, one_of_all).await?;
+    let offer = tokio::select! {
+        offer = offers.receive() => Some(offer.ok_or(BusError::Closed)?),
+        () = await_vacancy(source) => None,
+    };
+    drop(offers);
+    match offer {
+        Some(offer) => Reader::succeed(source, handover::follow(source, &offer).await?).await,
+        None => Reader::take_over(source, || origin.unread_since_ms()).await,
+    }
+}
+
+/// Returns once this node leads the home shard, and no reader responds.
+async fn await_vacancy(source: &Source) {
+    let (groups, bus) = (source.gateway.groups(), source.gateway.bus());
+    loop {
+        if groups.leads(source.home) {
+            let reader = source.address(Role::Reader);
+            let ping = bus.request(reader, Headers::default(), Bytes::new(), PING_DEADLINE);
+            if let Err(BusError::NoResponders { .. } | BusError::Deadline { .. }) = ping.await
+                && groups.leads(source.home)
+            {
+                return;
+            }
+        }
+        tokio::time::sleep(PING_EVERY).await;
+    }
+}

@@ -1,0 +1,197 @@
+//! Tests `subscribe` on a plain subject under faults: it loses no message while a reader survives, and reports each gap.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use serde_json::json;
+use tests::cluster::{Cluster, Node, Options, troupe};
+use tests::nats_client::NatsClient;
+use tests::wait::{TIMEOUT, until};
+
+/// Counts the numbers that it receives, and those that are skipped or do not ascend.
+const TALLY: &str = r#"
+import { actor } from "troupe";
+export const Tally = actor(class {
+  last = 0; skipped = 0; late = 0;
+  add(number) {
+    if (number > this.last) this.skipped += number - this.last - 1; else this.late++;
+    this.last = number;
+  }
+  read() { return [this.last, this.skipped, this.late]; }
+}, { key: () => "all", subscribe: "numbers" });
+"#;
+
+#[derive(Debug, PartialEq)]
+struct Tally {
+    last: u64,
+    skipped: u64,
+    late: u64,
+}
+
+fn tally(node: &Node) -> Option<Tally> {
+    let path = "/v1/workers/Tally/instances/all/messages?wait=reply";
+    let response = node
+        .http()
+        .post(path, &json!({ "type": "read", "args": [] }));
+    let [last, skipped, late] = serde_json::from_value(response.body).ok()?;
+    Some(Tally {
+        last,
+        skipped,
+        late,
+    })
+}
+
+fn has_metric(node: &Node, line: &str) -> bool {
+    node.http()
+        .get("/metrics")
+        .text
+        .lines()
+        .any(|it| it == line)
+}
+
+/// Returns the index of the only node that reads the subject.
+fn reader(cluster: &Cluster) -> usize {
+    until("one node to read the subject", TIMEOUT, || {
+        let reads = |at: &usize| has_metric(&cluster.nodes[*at], "troupe_subscriptions 1");
+        let readers: Vec<usize> = (0..cluster.nodes.len()).filter(reads).collect();
+        (readers.len() == 1).then(|| readers[0])
+    })
+}
+
+fn publish(client: &mut NatsClient, number: u64) {
+    let message = json!({ "type": "add", "args": [number] });
+    client.publish("numbers", None, &message.to_string());
+}
+
+fn await_number(node: &Node, number: u64) -> Tally {
+    until(&format!("the number {number}"), TIMEOUT, || {
+        tally(node).filter(|it| it.last >= number)
+    })
+}
+
+/// Publishes ascending numbers while `faults` runs, and returns the last. Its argument waits for further numbers to arrive.
+fn while_publishing(port: u16, faults: impl FnOnce(&dyn Fn(&Node))) -> u64 {
+    struct Stop<'a>(&'a AtomicBool);
+    impl Drop for Stop<'_> {
+        fn drop(&mut self) {
+            self.0.store(true, Ordering::Relaxed);
+        }
+    }
+    let (published, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut client = NatsClient::connect(port);
+            while !is_over.load(Ordering::Relaxed) {
+                publish(&mut client, published.fetch_add(1, Ordering::Relaxed) + 1);
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        });
+        let _stop = Stop(&is_over);
+        faults(&|node| {
+            await_number(node, published.load(Ordering::Relaxed) + 5);
+        });
+    });
+    published.into_inner()
+}
+
+fn await_report(node: &Node, words: &str) -> String {
+    until(&format!("doctor to report `{words}`"), TIMEOUT, || {
+        let doctor = troupe(&["doctor", "--url", &node.url()]).stdout;
+        doctor.contains(words).then_some(doctor)
+    })
+}
+
+#[test]
+fn a_subject_loses_nothing_through_transfers_a_split_and_a_rolling_restart() {
+    let mut cluster = Cluster::start(3, &Options::default());
+    cluster.deploy(&[("tally.js", TALLY)]);
+    reader(&cluster);
+    let last = while_publishing(cluster.bus().port(), |await_more| {
+        let http = cluster.nodes[0].http();
+        for to in ["node-2", "node-3", "node-1"] {
+            until("the transfer", TIMEOUT, || {
+                let transfer = http.post("/v1/cluster/shards/0/transfer", &json!({ "to": to }));
+                (transfer.status == 200).then_some(())
+            });
+            await_more(&cluster.nodes[0]);
+        }
+        until("the split", TIMEOUT, || {
+            let split = http.post("/v1/cluster/split", &json!({ "groups": 2 }));
+            (split.status == 200).then_some(())
+        });
+        for _ in 0..2 {
+            let stopped = reader(&cluster);
+            cluster.nodes[stopped].stop();
+            cluster.nodes[stopped].restart();
+            await_more(&cluster.nodes[stopped]);
+        }
+    });
+    let (skipped, late) = (0, 0);
+    assert_eq!(
+        await_number(cluster.any(), last),
+        Tally {
+            last,
+            skipped,
+            late
+        }
+    );
+    assert!(has_metric(cluster.any(), "troupe_subscription_gaps 0"));
+}
+
+#[test]
+fn a_reader_that_hangs_is_replaced_and_its_gap_is_reported() {
+    let mut cluster = Cluster::start(3, &Options::default());
+    cluster.deploy(&[("tally.js", TALLY)]);
+    let hung = reader(&cluster);
+    let other = (hung + 1) % 3;
+    let last = while_publishing(cluster.bus().port(), |await_more| {
+        until("another node to lead", TIMEOUT, || {
+            let to = json!({ "to": format!("node-{}", other + 1) });
+            let transfer = cluster.nodes[other]
+                .http()
+                .post("/v1/cluster/shards/0/transfer", &to);
+            (transfer.status == 200).then_some(())
+        });
+        await_more(&cluster.nodes[other]);
+        cluster.nodes[hung].pause();
+        await_more(&cluster.nodes[other]);
+        // It now receives the whole backlog, which it must not deliver.
+        cluster.nodes[hung].resume();
+        assert_ne!(reader(&cluster), hung);
+        await_more(&cluster.nodes[other]);
+    });
+    let tally = await_number(&cluster.nodes[other], last);
+    assert!(tally.skipped > 0 && tally.late == 0, "{tally:?}");
+    let doctor = await_report(&cluster.nodes[other], "no node was reading the subject");
+    for words in [
+        "Tally may have lost messages of `numbers` between 2",
+        "subscribe to a stream",
+    ] {
+        assert!(doctor.contains(words), "{doctor}");
+    }
+}
+
+#[test]
+fn each_kind_of_gap_is_reported_and_outlasts_a_restart() {
+    let mut cluster = Cluster::start(1, &Options::default());
+    cluster.deploy(&[("tally.js", TALLY)]);
+    reader(&cluster);
+    let mut client = NatsClient::connect(cluster.bus().port());
+    client.write_raw(b"PUB numbers 1\r\n\xff\r\n");
+    await_report(cluster.any(), "has lost 1 message");
+    cluster.bus().kill();
+    cluster.bus().restart();
+    await_report(cluster.any(), "connection to NATS was lost");
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    await_report(cluster.any(), "no node was reading the subject");
+    assert!(has_metric(cluster.any(), "troupe_subscription_gaps 3"));
+
+    let flood = b"PUB numbers 1\r\n1\r\n".repeat(2 * transport::limits::SUBSCRIPTION_CAPACITY);
+    let mut client = NatsClient::connect(cluster.bus().port());
+    client.write_raw(&flood);
+    await_report(
+        cluster.any(),
+        "arrived faster than the cluster accepted them",
+    );
+}
