@@ -3,6 +3,10 @@
 //! None of them affects what a script computes, because limits that do must be replicated through the log. Tests shrink
 //! them to reach edge cases quickly.
 
+/// The default of the longest downtime after which a cluster believes its clocks, in days. It allows for any month, and
+/// catches a wrong year.
+pub const DOWNTIME_MAX_DAYS: u32 = 45;
+
 /// Limits of the segmented log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLimits {

@@ -403,6 +403,7 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
     groups.founding.shard_count = config.shards;
     groups.founding.groups = config.groups;
     groups.hold_upgrade = config.hold_upgrade;
+    groups.downtime_max_days = config.downtime_max_days;
     let split_after_ms = config.split_after_ms()?;
     groups.cluster_limits.split_after_ms = split_after_ms;
     groups.driver_limits.split_cores = split_after_ms.map_or(0, |_| cores());

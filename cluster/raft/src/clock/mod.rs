@@ -4,6 +4,7 @@
 //! at most `clock_ahead_max_ms` ahead of the median of their clocks. A single node uses its own clock. All of these
 //! are [`steady`] clocks, which ignore large steps.
 
+pub(crate) mod downtime;
 pub(crate) mod ignored_step;
 pub mod peers;
 pub mod slew;
@@ -58,6 +59,7 @@ pub struct NodeTime {
     /// The latest timestamp in any local group.
     latest_ms: AtomicU64,
     bounds: Mutex<Option<Bounds>>,
+    downtime: Mutex<Option<downtime::Downtime>>,
     states: OnceLock<watch::Receiver<Arc<SystemState>>>,
     /// Whether the local clock is skewed beyond the limit.
     is_wrong: AtomicBool,
@@ -91,16 +93,29 @@ impl NodeTime {
             silent_after: silent_after.as_nanos() as Nanos,
             peers: Mutex::default(),
             bounds: Mutex::default(),
+            downtime: Mutex::default(),
             states: OnceLock::new(),
             is_wrong: AtomicBool::new(false),
             test_clock: OnceLock::new(),
         })
     }
 
-    /// Continues to ignore the step that the previous process ignored, unless the clock has been corrected.
-    pub(crate) fn ignore(&self, step: ignored_step::IgnoredStep) {
+    /// Sets a clock that has not settled to the machine's. It continues to ignore the step that the previous process ignored,
+    /// unless that has been corrected.
+    pub(crate) fn start_over(&self, ignored: Option<ignored_step::IgnoredStep>) {
         let machine = self.machine(self.clock.monotonic_nanos());
-        *self.steady.lock() = SteadyClock::new(machine - step.remaining(self.clock.unix_ms()));
+        let step = ignored.map_or(0, |it| it.remaining(self.clock.unix_ms()));
+        let mut steady = self.steady.lock();
+        if !steady.is_settled() {
+            *steady = SteadyClock::new(machine - step);
+        }
+    }
+
+    /// Describes a recent, long downtime of the whole cluster, which a wrong clock can have feigned.
+    pub(crate) fn followed_downtime(&self) -> Option<String> {
+        let downtime = (*self.downtime.lock())?;
+        let is_own = self.steady.lock().has_settled_by_itself();
+        downtime.problem(self.cluster_ms()).filter(|_| is_own)
     }
 
     /// Sets the source of the member list and the settings.
@@ -323,17 +338,19 @@ impl NodeTime {
     }
 }
 
-fn describe(ahead_ms: i64) -> String {
-    let seconds = ahead_ms.unsigned_abs() / 1_000;
+fn span(ms: u64) -> String {
+    let seconds = ms / 1_000;
     let (count, unit) = match seconds {
         ..7_200 => (seconds, "seconds"),
         7_200..172_800 => ((seconds + 1_800) / 3_600, "hours"),
         _ => ((seconds + 43_200) / 86_400, "days"),
     };
-    format!(
-        "{count} {unit} {}",
-        if ahead_ms > 0 { "ahead of" } else { "behind" }
-    )
+    format!("{count} {unit}")
+}
+
+fn describe(ahead_ms: i64) -> String {
+    let side = if ahead_ms > 0 { "ahead of" } else { "behind" };
+    format!("{} {side}", span(ahead_ms.unsigned_abs()))
 }
 
 /// The source of one raft group's entry timestamps on this node. It never goes backwards.

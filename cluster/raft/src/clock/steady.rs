@@ -34,6 +34,8 @@ pub(super) struct SteadyClock {
     /// The number of confirmations, once the system state is known.
     confirmations: Option<u64>,
     is_settled: bool,
+    /// Whether it has settled on the time of a peer.
+    is_adopted: bool,
 }
 
 fn agree(one: Offset, other: Offset) -> bool {
@@ -46,11 +48,17 @@ impl SteadyClock {
             offset: machine,
             confirmations: None,
             is_settled: false,
+            is_adopted: false,
         }
     }
 
     pub(super) const fn is_settled(&self) -> bool {
         self.is_settled
+    }
+
+    /// Returns whether it has settled while no other node had, as at the start of a cluster.
+    pub(super) const fn has_settled_by_itself(&self) -> bool {
+        self.is_settled && !self.is_adopted
     }
 
     /// Returns the steady offset, given the offset of the machine's clock.
@@ -81,6 +89,7 @@ impl SteadyClock {
             self.offset = peer;
         }
         (self.is_settled, self.confirmations) = (true, Some(standing.confirmations));
+        self.is_adopted = true;
     }
 
     /// Returns the median of the eligible clocks in a cluster of `members` nodes, or `None` if a peer's report is needed first.

@@ -26,6 +26,8 @@ pub struct Config {
     pub recover_system: bool,
     /// Whether a later semantics version stays inactive until an operator finalizes the upgrade.
     pub hold_upgrade: bool,
+    /// The longest downtime, by the node's clock, after which it starts without the time of a running node.
+    pub downtime_max_days: u32,
     /// The turns that an operator has ordered this node to omit.
     pub quarantine: Vec<crate::types::TurnQuarantine>,
     /// The parameters of a cluster that this node forms.
@@ -78,6 +80,7 @@ impl Config {
             recover_system: false,
             quarantine: Vec::new(),
             hold_upgrade: false,
+            downtime_max_days: crate::limits::DOWNTIME_MAX_DAYS,
             founding,
             startup: Startup::default(),
             latencies: Latencies::default(),

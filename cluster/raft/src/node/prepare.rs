@@ -12,6 +12,7 @@ use super::config::Config;
 use super::error::StartError;
 use super::ports::Ports;
 use crate::clock::NodeTime;
+use crate::clock::downtime::LastRun;
 use crate::clock::ignored_step::IgnoredStep;
 use crate::heartbeat::{self, Flushes, HeartbeatListener, Process, Report};
 use crate::log::{Log, LogConfig, LogThreads};
@@ -38,6 +39,7 @@ pub(super) struct Prepared {
     pub(super) threads: LogThreads,
     pub(super) server: Server,
     pub(super) ignored_step: Option<IgnoredStep>,
+    pub(super) last_run: Option<LastRun>,
 }
 
 /// Loads the identity, opens the log, and starts receiving heartbeats and raft messages.
@@ -73,15 +75,31 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let clock = Arc::clone(&ports.clock);
     let time = NodeTime::new(clock, identity.node, silent_after);
     let ignored_step = IgnoredStep::load(&*ports.identity_disk);
-    if let Some(step) = ignored_step {
-        time.ignore(step);
-    }
+    time.start_over(ignored_step);
     if let Some(clock) = &config.test_clock {
         time.use_test_clock(Arc::clone(clock));
     }
     let marks = Arc::clone(&network.flush_marks);
     let compare = move |report: &Report, flushes: Option<&Flushes>| marks.compare(report, flushes);
-    let heartbeats = heartbeat::listen(&network.endpoint, silent_after, time, own, compare).await?;
+    let heartbeats = heartbeat::listen(
+        &network.endpoint,
+        silent_after,
+        Arc::clone(&time),
+        own,
+        compare,
+    )
+    .await?;
+    if let Some(cluster) = identity.cluster {
+        heartbeats.board.set_cluster(cluster);
+    }
+    // From here on, a running member's report supplies the cluster's time. No group is open yet.
+    let last_run = LastRun::load(&*ports.identity_disk);
+    if let Some(last_run) = last_run {
+        let (days_max, progress) = (config.downtime_max_days, &config.startup.progress);
+        last_run
+            .await_plausible_clock(&time, ignored_step, days_max, progress)
+            .await;
+    }
     if identity.cluster.is_some() && config.discovery != Discovery::Alone {
         let limits = &config.cluster_limits;
         network.flush_marks.listen_for(Duration::from_millis(
@@ -97,6 +115,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         heartbeats,
         server,
         ignored_step,
+        last_run,
     })
 }
 

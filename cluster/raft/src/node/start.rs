@@ -18,7 +18,7 @@ use super::prepare::prepare;
 use super::recovery::{RecoveryError, SystemRecovery};
 use super::requests::RequestHandler;
 use super::tasks::{Running, Tasks};
-use crate::clock::ignored_step;
+use crate::clock::{downtime, ignored_step};
 use crate::membership::discovery::{Bootstrap, Discovery};
 use crate::membership::join::{self, JoinMode, Joining};
 use crate::membership::{announce, incarnation};
@@ -64,6 +64,11 @@ pub(super) async fn start(
         Arc::clone(router.board.time()),
         Arc::clone(&ports.identity_disk),
         prepared.ignored_step,
+    ));
+    running.tasks.spawn(downtime::keep(
+        Arc::clone(router.board.time()),
+        Arc::clone(&ports.identity_disk),
+        prepared.last_run,
     ));
     match serve(&config, ports, &parts, &mut running.tasks).await {
         Ok(()) => Ok((parts, running)),

@@ -293,3 +293,70 @@ async fn the_restart_of_a_single_node_does_not_confirm_a_step() {
     assert!(!fired(&node, worker).await);
     assert!(node.problems().iter().any(|it| it.kind == "clock"));
 }
+
+/// Stops a cluster that has a timer of ten minutes, and moves its clocks ahead.
+async fn stopped_for(days: i64) -> (Vec<Arc<SetClock>>, Vec<Machine>) {
+    let (nodes, clocks, mut machines) = three([0, 0, 0]).await;
+    delay(&nodes[0], 100, &workers()[0], 600_000).await;
+    fires_in_time(&nodes[0], 101, &beside(&workers()[0], 0), 1_000).await;
+    for (machine, node) in machines.iter_mut().zip(nodes) {
+        machine.crash(node, 1);
+        machine.reconnect();
+    }
+    clocks
+        .iter()
+        .for_each(|it| it.set_ahead(days * 24 * HOUR_MS));
+    (clocks, machines)
+}
+
+fn downtimes(nodes: &[Groups]) -> Vec<String> {
+    let problems = nodes.iter().flat_map(Groups::problems);
+    let downtimes = problems.filter(|it| it.kind == "downtime");
+    downtimes.map(|it| it.message).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_starts_by_itself_after_a_month_and_reports_the_downtime() {
+    let (_clocks, machines) = stopped_for(31).await;
+    let nodes = start_with(&machines, |label| quick(label, Discovery::Expect(3))).await;
+    let worker = &workers()[0];
+    eventually("the overdue timer fires", || fired(&nodes[0], worker)).await;
+    assert!(downtimes(&nodes)[0].contains("31 days ahead"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_whose_clocks_are_a_year_ahead_starts_once_they_are_corrected() {
+    let (clocks, machines) = stopped_for(365).await;
+    let startup = cluster_raft::node::startup::Startup::default();
+    let config = |label| Config {
+        startup: if label == 1 {
+            startup.clone()
+        } else {
+            Default::default()
+        },
+        ..quick(label, Discovery::Expect(3))
+    };
+    let correct = async {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        assert!(startup.waiting_for().contains("E-clock-wrong"));
+        clocks.iter().for_each(|it| it.set_ahead(0));
+    };
+    let (nodes, ()) = tokio::join!(start_with(&machines, config), correct);
+    let worker = &workers()[0];
+    fires_in_time(&nodes[0], 102, &beside(worker, 1), 400).await;
+    assert!(!fired(&nodes[0], worker).await && downtimes(&nodes).is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_year_the_nodes_follow_a_majority_whose_limit_an_operator_has_raised() {
+    let (_clocks, machines) = stopped_for(365).await;
+    let config = |label| Config {
+        downtime_max_days: if label == 1 { 45 } else { 400 },
+        ..quick(label, Discovery::Expect(3))
+    };
+    let started = tokio::time::timeout(TIMEOUT, start_with(&machines, config));
+    let nodes = started.await.expect("the first node starts");
+    let worker = &workers()[0];
+    eventually("the overdue timer fires", || fired(&nodes[0], worker)).await;
+    assert!(downtimes(&nodes[..1]).is_empty() && !downtimes(&nodes).is_empty());
+}

@@ -154,6 +154,8 @@ pub struct Config {
     pub snapshot_mib_per_second: u64,
     /// How long a stopping node waits for the HTTP requests and service calls of workers, in seconds.
     pub shutdown_grace_seconds: u32,
+    /// After a longer downtime, a node takes its clock for wrong, and starts only if another node is running. In days.
+    pub downtime_max_days: u32,
     /// Overrides of the limits on one turn (the processing of one input), such as `turn_sends = 20000`. Each shard
     /// adopts the limits of its leader, so use the same values on all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -217,6 +219,7 @@ impl Default for Config {
             requests_waiting_max: 16_384,
             snapshot_mib_per_second: 64,
             shutdown_grace_seconds: 30,
+            downtime_max_days: cluster_raft::limits::DOWNTIME_MAX_DAYS,
             limits: None,
             recover_system: false,
             quarantine: Vec::new(),

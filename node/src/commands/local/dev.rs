@@ -110,6 +110,8 @@ fn config(arguments: &DevArguments) -> anyhow::Result<Config> {
         http_hosts: vec!["localhost".to_owned()],
         holds_requests: true,
         shutdown_grace_seconds: 0,
+        // A project can rest for years.
+        downtime_max_days: u32::MAX,
         ..Config::default()
     }
     .normalized()?;

@@ -164,6 +164,11 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
             "subscription",
             "fix the cause; the node retries automatically",
         ),
+        "downtime" => (
+            "clocks",
+            "nothing, if the cluster was stopped for that long; if not, correct the clocks, and restore a backup \
+             from before the start",
+        ),
         "gap" => (
             "subscription",
             "publish those messages again if you can; a subject keeps none, so subscribe to a stream \
