@@ -158,10 +158,7 @@ impl System {
             Command::RemovePrograms(ids) => programs::remove(current, store, ids),
             Command::EndPause { grace_ms } => self.end_pause(*grace_ms),
             Command::SetTimeZones(release) => state::set_time_zones(current, store, release),
-            Command::RecordSecrets(new) => {
-                secrets::record(&mut current.secrets, store, new);
-                Ok(())
-            }
+            Command::RecordSecrets(new) => self.record_secrets(new),
             Command::SetWebhooks(new) => webhooks::set(current, store, new),
             Command::StartRollout(new) => releases::start(current, store, new),
             Command::FinishRollout(id) => releases::finish(current, store, *id),
@@ -170,12 +167,23 @@ impl System {
             Command::RedactJob(job) => jobs::redact(current, store, job),
             Command::CancelJob(id) => self.cancel_job(*id),
             Command::MarkErasure => self.mark_erasure(),
-            Command::RecordGap(gap) => gaps::record(current, store, gap),
+            Command::RecordGap(gap) => self.record_gap(gap),
         }
     }
 
     fn confirm_clocks(&mut self, after: u64) -> Result<(), Rejection> {
         members::confirm_clocks(&mut self.state, &mut *self.store, after);
+        Ok(())
+    }
+
+    fn record_secrets(&mut self, new: &Secrets) -> Result<(), Rejection> {
+        secrets::record(&mut self.state.secrets, &mut *self.store, new);
+        Ok(())
+    }
+
+    fn record_gap(&mut self, gap: &SubjectGap) -> Result<(), Rejection> {
+        state::require_cluster(&self.state)?;
+        gaps::record(&mut self.state.gaps, &mut *self.store, gap);
         Ok(())
     }
 

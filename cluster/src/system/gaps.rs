@@ -5,8 +5,6 @@
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
-use super::state::{SystemState, require_cluster};
-use crate::entries::outcome::Rejection;
 use crate::invariants::{Violation, require};
 use crate::keys;
 use crate::limits::SUBJECT_GAPS_MAX;
@@ -19,6 +17,8 @@ pub enum GapCause {
     NoReader,
     /// The reader's connection to the bus was interrupted.
     Interrupted,
+    /// The NATS server rejected the subscription.
+    Refused,
     /// The reader's queue was full.
     Overflow,
     /// The reader had received messages that it could not commit before the subscription was removed.
@@ -50,15 +50,9 @@ impl SubjectGap {
     }
 }
 
-pub(super) fn record(
-    state: &mut SystemState,
-    store: &mut dyn StateStore,
-    gap: &SubjectGap,
-) -> Result<(), Rejection> {
-    require_cluster(state)?;
-    insert(&mut state.gaps, gap.clone());
-    store.put(&[keys::SYSTEM_GAPS], keys::encode_record(&state.gaps));
-    Ok(())
+pub(super) fn record(gaps: &mut Vec<SubjectGap>, store: &mut dyn StateStore, gap: &SubjectGap) {
+    insert(gaps, gap.clone());
+    store.put(&[keys::SYSTEM_GAPS], keys::encode_record(gaps));
 }
 
 /// A gap only grows, so a repeated or late command is harmless.

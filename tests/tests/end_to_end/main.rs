@@ -40,7 +40,6 @@ mod scripts;
 mod security;
 mod services;
 mod stored_programs;
-mod subjects;
 mod subscriptions;
 mod suspension;
 mod telemetry;

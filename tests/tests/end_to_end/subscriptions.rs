@@ -1,6 +1,8 @@
 //! Tests the `subscribe` worker option: a message on a NATS subject is delivered through only one node, and a JetStream
 //! message is processed once and in order, and waits in its stream while its instance is busy.
 
+mod subjects;
+
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;

@@ -51,16 +51,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         identity.incarnation += 1;
         identity.clone()
     })?;
-    let log_config = LogConfig {
-        node: identity.node,
-        stamp: ports.clock.unix_ms(),
-        limits: config.log_limits.clone(),
-    };
-    let disk = Arc::clone(&ports.log_disk);
-    // Opening reads the whole log, so it must not block a thread of the async runtime.
-    let apply = Arc::clone(&ports.apply);
-    let opened = blocking::run(move || apply.start_log(disk, log_config)).await;
-    let (log, threads) = opened.map_err(|error| StartError::System(error.to_string()))??;
+    let (log, threads) = open_log(config, ports, identity.node).await?;
     identity_store.change(|identity| identity.log_used = true)?;
     config
         .startup
@@ -81,23 +72,17 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     }
     let marks = Arc::clone(&network.flush_marks);
     let compare = move |report: &Report, flushes: Option<&Flushes>| marks.compare(report, flushes);
-    let heartbeats = heartbeat::listen(
-        &network.endpoint,
-        silent_after,
-        Arc::clone(&time),
-        own,
-        compare,
-    )
-    .await?;
+    let heartbeats = heartbeat::listen(&network.endpoint, silent_after, time, own, compare).await?;
+    // From here on, a running member's report supplies the cluster's time. No group is open yet.
     if let Some(cluster) = identity.cluster {
         heartbeats.board.set_cluster(cluster);
     }
-    // From here on, a running member's report supplies the cluster's time. No group is open yet.
     let last_run = LastRun::load(&*ports.identity_disk);
     if let Some(last_run) = last_run {
         let (days_max, progress) = (config.downtime_max_days, &config.startup.progress);
+        let time = heartbeats.board.time();
         last_run
-            .await_plausible_clock(&time, ignored_step, days_max, progress)
+            .await_plausible_clock(time, ignored_step, days_max, progress)
             .await;
     }
     if identity.cluster.is_some() && config.discovery != Discovery::Alone {
@@ -117,6 +102,23 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         ignored_step,
         last_run,
     })
+}
+
+async fn open_log(
+    config: &Config,
+    ports: &Ports,
+    node: NodeId,
+) -> Result<(Log, LogThreads), StartError> {
+    let log_config = LogConfig {
+        node,
+        stamp: ports.clock.unix_ms(),
+        limits: config.log_limits.clone(),
+    };
+    let disk = Arc::clone(&ports.log_disk);
+    // Opening reads the whole log, so it must not block a thread of the async runtime.
+    let apply = Arc::clone(&ports.apply);
+    let opened = blocking::run(move || apply.start_log(disk, log_config)).await;
+    Ok(opened.map_err(|error| StartError::System(error.to_string()))??)
 }
 
 /// Opens the payload store and creates the raft network, which does not receive anything yet.

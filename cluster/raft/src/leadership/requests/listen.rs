@@ -53,17 +53,7 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
             () = async { tokio::time::sleep(wait).await }, if due_ms.is_some() => continue,
         };
         let Some(message) = message else { return };
-        if let Some(subject) = message.headers.get(transport::headers::LEAVING) {
-            pending.pauses.start(subject);
-            // Without a confirmation, the node unsubscribes after a timeout.
-            let bus = &parts.router.endpoint.buses.traffic;
-            let _ = bus.respond(&message, Headers::new(), Bytes::new()).await;
-            continue;
-        }
-        if let Some(subject) = message.headers.get(transport::headers::HOSTING) {
-            if let Ok(Route::Service(service)) = parts.router.endpoint.subjects.parse(subject) {
-                pending.hosted().insert(service);
-            }
+        if take_notice(&parts, &pending, &message).await {
             continue;
         }
         let Some(request) = request_of(&parts, &message) else {
@@ -89,6 +79,23 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
         records.extend(held.map(|note| record_and_confirm(&parts, request, note, None)));
         records.push(record_and_confirm(&parts, request, report, Some(response)));
     }
+}
+
+/// Returns whether the message is a node's notice about a service host, and acts on it.
+async fn take_notice(parts: &DriverParts, pending: &PendingRequests, message: &BusMessage) -> bool {
+    let endpoint = &parts.router.endpoint;
+    if let Some(subject) = message.headers.get(transport::headers::LEAVING) {
+        pending.pauses.start(subject);
+        // Without a confirmation, the node unsubscribes after a timeout.
+        let bus = &endpoint.buses.traffic;
+        let _ = bus.respond(message, Headers::new(), Bytes::new()).await;
+        return true;
+    }
+    let hosting = message.headers.get(transport::headers::HOSTING);
+    if let Some(Ok(Route::Service(service))) = hosting.map(|it| endpoint.subjects.parse(it)) {
+        pending.hosted().insert(service);
+    }
+    hosting.is_some()
 }
 
 fn request_of(parts: &DriverParts, message: &BusMessage) -> Option<MessageId> {

@@ -120,6 +120,7 @@ fn describe(gap: &SubjectGap) -> String {
     let cause = match gap.cause {
         GapCause::NoReader => "no node was reading the subject",
         GapCause::Interrupted => "the reading node's connection to NATS was lost or overloaded",
+        GapCause::Refused => "the NATS server rejected the subscription",
         GapCause::Overflow => "they arrived faster than the cluster accepted them",
         GapCause::Removed => "the subscription was removed while they waited",
         GapCause::Invalid => "they were too large or not UTF-8",

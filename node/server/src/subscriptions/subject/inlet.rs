@@ -35,8 +35,11 @@ pub(super) struct LossWatch<'a> {
 struct Seen {
     drops: u64,
     interruptions: u64,
+    is_refused: bool,
     /// The `since_ms` of the latest messages. A dead connection is noticed late, so only a message proves that it worked.
     received_ms: u64,
+    /// Its value when a refusal began. The bus lists one for a while after messages arrive again.
+    refused_ms: u64,
     checked_ms: u64,
 }
 
@@ -49,8 +52,10 @@ impl Inlet {
             drops: subscription.drop_counter(),
             seen: Mutex::new(Seen {
                 drops: 0,
+                is_refused: false,
                 interruptions: source.gateway.bus().interruptions(),
                 received_ms: since_ms,
+                refused_ms: since_ms,
                 checked_ms: since_ms,
             }),
         };
@@ -107,6 +112,18 @@ impl LossWatch<'_> {
         }
         if interruptions > seen.interruptions {
             source.report(GapCause::Interrupted, seen.received_ms, 0);
+        }
+        // While it lasts, the subscription is listed as failing.
+        let is_refused = source
+            .gateway
+            .bus()
+            .rejected_patterns()
+            .contains(&source.subject);
+        if std::mem::replace(&mut seen.is_refused, is_refused) && !is_refused {
+            source.report(GapCause::Refused, seen.refused_ms, 0);
+        }
+        if !is_refused {
+            seen.refused_ms = seen.received_ms;
         }
         (seen.drops, seen.interruptions) = (drops, interruptions);
         seen.checked_ms = now_ms;

@@ -102,7 +102,7 @@ fn await_report(node: &Node, words: &str) -> String {
 }
 
 #[test]
-fn a_subject_loses_nothing_through_transfers_a_split_and_a_rolling_restart() {
+fn a_subject_loses_nothing_through_transfers_a_split_a_deploy_and_a_rolling_restart() {
     let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[("tally.js", TALLY)]);
     reader(&cluster);
@@ -119,6 +119,8 @@ fn a_subject_loses_nothing_through_transfers_a_split_and_a_rolling_restart() {
             let split = http.post("/v1/cluster/split", &json!({ "groups": 2 }));
             (split.status == 200).then_some(())
         });
+        let changed = TALLY.replace("  read()", "  reset() { this.last = 0; }\n  read()");
+        cluster.deploy(&[("tally.js", &changed)]);
         for _ in 0..2 {
             let stopped = reader(&cluster);
             cluster.nodes[stopped].stop();
@@ -176,9 +178,17 @@ fn each_kind_of_gap_is_reported_and_outlasts_a_restart() {
     let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[("tally.js", TALLY)]);
     reader(&cluster);
+    // A time without a subscription is no gap.
+    cluster.deploy(&[("tally.js", &TALLY.replace(r#", subscribe: "numbers""#, ""))]);
+    until("the subscription to end", TIMEOUT, || {
+        has_metric(cluster.any(), "troupe_subscriptions 0").then_some(())
+    });
+    cluster.deploy(&[("tally.js", TALLY)]);
+    reader(&cluster);
     let mut client = NatsClient::connect(cluster.bus().port());
     client.write_raw(b"PUB numbers 1\r\n\xff\r\n");
     await_report(cluster.any(), "has lost 1 message");
+    assert!(has_metric(cluster.any(), "troupe_subscription_gaps 1"));
     cluster.bus().kill();
     cluster.bus().restart();
     await_report(cluster.any(), "connection to NATS was lost");
@@ -194,4 +204,31 @@ fn each_kind_of_gap_is_reported_and_outlasts_a_restart() {
         cluster.any(),
         "arrived faster than the cluster accepted them",
     );
+}
+
+#[test]
+fn a_subscription_that_nats_had_rejected_leaves_a_gap() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("nats.conf");
+    let deny = |subject: &str| {
+        let user = format!(
+            "{{ user: all, password: all, permissions: {{ subscribe: {{ deny: {subject} }} }} }}"
+        );
+        std::fs::write(
+            &file,
+            format!("no_auth_user: all\nauthorization {{ users: [{user}] }}"),
+        )
+        .unwrap();
+    };
+    deny("numbers");
+    let options = Options {
+        bus: vec!["-c".to_owned(), file.display().to_string()],
+        ..Options::default()
+    };
+    let mut cluster = Cluster::start(1, &options);
+    cluster.deploy(&[("tally.js", TALLY)]);
+    await_report(cluster.any(), "receives nothing from `numbers`");
+    deny("others");
+    cluster.bus().reload();
+    await_report(cluster.any(), "the NATS server rejected the subscription");
 }
