@@ -90,6 +90,7 @@ groups:
 
       - alert: TroupeSubscriptionGap
         expr: max by (troupe_cluster) (troupe_subscription_gaps) > 0
+        for: 1m
         labels:
           severity: warning
         annotations:
