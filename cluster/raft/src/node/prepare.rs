@@ -12,6 +12,7 @@ use super::config::Config;
 use super::error::StartError;
 use super::ports::Ports;
 use crate::clock::NodeTime;
+use crate::clock::downtime::LastRun;
 use crate::clock::ignored_step::IgnoredStep;
 use crate::heartbeat::{self, Flushes, HeartbeatListener, Process, Report};
 use crate::log::{Log, LogConfig, LogThreads};
@@ -38,6 +39,7 @@ pub(super) struct Prepared {
     pub(super) threads: LogThreads,
     pub(super) server: Server,
     pub(super) ignored_step: Option<IgnoredStep>,
+    pub(super) last_run: Option<LastRun>,
 }
 
 /// Loads the identity, opens the log, and starts receiving heartbeats and raft messages.
@@ -49,16 +51,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         identity.incarnation += 1;
         identity.clone()
     })?;
-    let log_config = LogConfig {
-        node: identity.node,
-        stamp: ports.clock.unix_ms(),
-        limits: config.log_limits.clone(),
-    };
-    let disk = Arc::clone(&ports.log_disk);
-    // Opening reads the whole log, so it must not block a thread of the async runtime.
-    let apply = Arc::clone(&ports.apply);
-    let opened = blocking::run(move || apply.start_log(disk, log_config)).await;
-    let (log, threads) = opened.map_err(|error| StartError::System(error.to_string()))??;
+    let (log, threads) = open_log(config, ports, identity.node).await?;
     identity_store.change(|identity| identity.log_used = true)?;
     config
         .startup
@@ -73,15 +66,25 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let clock = Arc::clone(&ports.clock);
     let time = NodeTime::new(clock, identity.node, silent_after);
     let ignored_step = IgnoredStep::load(&*ports.identity_disk);
-    if let Some(step) = ignored_step {
-        time.ignore(step);
-    }
+    time.start_over(ignored_step);
     if let Some(clock) = &config.test_clock {
         time.use_test_clock(Arc::clone(clock));
     }
     let marks = Arc::clone(&network.flush_marks);
     let compare = move |report: &Report, flushes: Option<&Flushes>| marks.compare(report, flushes);
     let heartbeats = heartbeat::listen(&network.endpoint, silent_after, time, own, compare).await?;
+    // From here on, a running member's report supplies the cluster's time. No group is open yet.
+    if let Some(cluster) = identity.cluster {
+        heartbeats.board.set_cluster(cluster);
+    }
+    let last_run = LastRun::load(&*ports.identity_disk);
+    if let Some(last_run) = last_run {
+        let (days_max, progress) = (config.downtime_max_days, &config.startup.progress);
+        let time = heartbeats.board.time();
+        last_run
+            .await_plausible_clock(time, ignored_step, days_max, progress)
+            .await;
+    }
     if identity.cluster.is_some() && config.discovery != Discovery::Alone {
         let limits = &config.cluster_limits;
         network.flush_marks.listen_for(Duration::from_millis(
@@ -97,7 +100,25 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         heartbeats,
         server,
         ignored_step,
+        last_run,
     })
+}
+
+async fn open_log(
+    config: &Config,
+    ports: &Ports,
+    node: NodeId,
+) -> Result<(Log, LogThreads), StartError> {
+    let log_config = LogConfig {
+        node,
+        stamp: ports.clock.unix_ms(),
+        limits: config.log_limits.clone(),
+    };
+    let disk = Arc::clone(&ports.log_disk);
+    // Opening reads the whole log, so it must not block a thread of the async runtime.
+    let apply = Arc::clone(&ports.apply);
+    let opened = blocking::run(move || apply.start_log(disk, log_config)).await;
+    Ok(opened.map_err(|error| StartError::System(error.to_string()))??)
 }
 
 /// Opens the payload store and creates the raft network, which does not receive anything yet.
