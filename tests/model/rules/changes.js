@@ -13,6 +13,12 @@ async function* numbers() {
   yield* [1, 2];
 }
 
+async function collect() {
+  const parts = [];
+  parts.push(await sleep(10));
+  return parts;
+}
+
 /** Each form changes older data, and returns what it has seen. */
 export const Renewal = workflow(class {
   cents = 500;
@@ -33,6 +39,8 @@ export const Renewal = workflow(class {
   counter = new Counter();
   limiter = new Limiter();
 
+  clear() { this.cents = 0; }
+
   async run(form) {
     const changes = {
       taken: () => [this.cents, (this.cents = 0)],
@@ -44,6 +52,8 @@ export const Renewal = workflow(class {
       longQueue: () => this.long.take(),
       fieldByPackage: () => add(this, "cents", 5),
 
+      clearedByHelper: () => [this.cents, this.clear()],
+      draft: () => [(this.log = []), this.log.push("a")],
       hash: () => this.hash.update("a").copy().digest("hex"),
       query: () => [this.query.append("a", "1"), String(this.query)],
       deletedHeader: () => [this.headers.get("tag"), this.headers.delete("tag")],
@@ -92,6 +102,11 @@ export const Neighbours = workflow(class {
       read: [() => this.client.note("paid"), () => sleep(50).then(async () => [this.client.notes, await ready])],
       promised: [async () => (await cart).items.push("tea"), () => cart],
       pendingCallback: [() => void ready.then(() => this.log.push("paid")), () => ready],
+      overwritten: [() => (this.status = ""), later(() => (this.status = "stopped"))],
+      appendedToDraft: [() => (this.log = []), later(() => this.log.push("mail"))],
+      innerStep: [() => [(this.status = "unpaid"), step("charge", () => (this.status = "paid"))], () => {}],
+      otherField: [() => (this.status = "paying"), later(() => [(this.totals = {}), this.client.flush()])],
+      siblingResult: [() => {}, () => step("list", collect).then(list => (this.log = list))],
       unrelated: [() => link("paid"), later(() => [this.log.push({}), (this.status = "busy")])],
       nothingChanged: [() => new Counter().next(), later(() => this.client.track("sent"))],
     }[form];
@@ -102,6 +117,11 @@ export const Neighbours = workflow(class {
     await Promise.all([paid, beside()]);
     return this.client.flush();
   }
+});
+
+export const Batch = workflow(async () => {
+  const client = new Client();
+  await step("pay", () => [client.flushLater(), rates()][1]).catch(() => {});
 });
 
 export const InnerResult = workflow(() => step("pay", async () => {

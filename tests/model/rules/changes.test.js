@@ -1,7 +1,7 @@
 // A function that runs again must not count a change twice. The answers 503 and 401 make it do so, for new credentials.
 
 import { endOf, paths, run } from "../runs.js";
-import { InnerResult, Login, Neighbours, Renewal } from "./changes.js";
+import { Batch, InnerResult, Login, Neighbours, Renewal } from "./changes.js";
 
 const EXPIRY = [503, 401];
 
@@ -20,20 +20,28 @@ test.each([
 });
 
 test.each([
-  "hash", "query", "deletedHeader", "listener", "packageFunction", "packageLater", "moduleData", "lastItem", "client", "moduleClient",
+  "clearedByHelper", "draft", "hash", "query", "deletedHeader", "listener", "packageFunction", "packageLater", "moduleData", "lastItem", "client", "moduleClient",
   "lazyList", "linkedList", "deduplication", "compiledField", "limiter", "ownObjects", "expression", "builtInCallback",
-])("a library's change counts once: %s", form => expectSameResult(Renewal, form));
+])("a literal or a library's change counts once: %s", form => expectSameResult(Renewal, form));
 
 test.each([
-  "flushed", "added", "appended", "replaced", "replacedForPackage", "swapped", "read", "promised", "pendingCallback",
+  "flushed", "added", "appended", "replaced", "replacedForPackage", "swapped", "read", "promised", "pendingCallback", "overwritten", "appendedToDraft",
+  "innerStep",
 ])("a function does not run again if other code shares the changed data: %s", async form => {
   const { worker } = await run(Neighbours, form, EXPIRY);
   expect(worker.error.message).toContain("repeat its change at ");
 });
 
-test.each(["unrelated", "nothingChanged"])("other code does not keep a function from running again: %s", form => expectSameResult(Neighbours, form));
+test.each([
+  "unrelated", "nothingChanged", "otherField", "siblingResult",
+])("other code does not keep a function from running again: %s", form => expectSameResult(Neighbours, form));
 
 test("a change to the result of an inner step counts once", () => expectSameResult(InnerResult));
+
+test.each([[[404], 1], [EXPIRY, 0]])("a package's timer that a failed try cancels is undone or reported: %j", async (answers, reports) => {
+  const { worker } = await run(Batch, undefined, answers);
+  expect([worker.status, worker.unresolved.length]).toEqual(["completed", reports]);
+});
 
 test("a client that drops a rejected token gets a new one after a decision", async () => {
   const { worker, requests } = await run(Login, { grant: "client_credentials", isSignedIn: true }, [503, 401, 401, 401, 401]);

@@ -59,9 +59,11 @@ interface Scheduler {
   (operation: "hasOwnWaitSince", marker: object, scope: Scope | undefined): boolean;
   /** Sets `changedAt` if a try of `body` shares data with other code that one of them has changed since it began. */
   (operation: "checkChanges", current: object, body: unknown): void;
-  /** Keeps the changes that libraries have made in a try. If there are any, sets `libraryChangeAt` and `changedAt`. */
+  /** Returns whether a timer that a package has set in a scope is pending. */
+  (operation: "hasPackageTimer", scope: Scope): boolean;
+  /** Keeps the literals and the changes of libraries in a try. If there are any, sets `changedAt`, and for the latter `libraryChangeAt`. */
   (operation: "closeUndoLog", current: object): void;
-  /** Undoes them instead, and returns whether there were any. */
+  /** Undoes them instead, and returns whether a library had made any. */
   (operation: "applyUndoLog", current: object): boolean;
   /** Returns whether an error of the running async call is certain to reject a promise, or else the result of the run. */
   (operation: "isUncaught", until: unknown): boolean;

@@ -65,6 +65,10 @@ pub(super) enum Forwarded {
     Account(u32),
     /// The client has closed its socket, or is in another network namespace, so its account is unknown.
     NoAccount,
+    /// The connection is to the direct address. The clients of a tunnel to it do not know that, and so name another host.
+    UnlessNamed {
+        direct_address: SocketAddr,
+    },
     /// A tunnel that only passes bytes looks like an application with other connections. Only the latter can follow a redirect.
     Reachable {
         direct_address: SocketAddr,
@@ -81,6 +85,9 @@ impl fmt::Display for Forwarded {
                 write!(out, "its client runs as another user, with id {user}")
             }
             Forwarded::NoAccount => write!(out, "no process of this machine holds its connection"),
+            Forwarded::UnlessNamed { .. } => {
+                write!(out, "it does not name the address that it has reached")
+            }
             Forwarded::Reachable { .. } => write!(out, "other machines may reach its process"),
         }
     }
@@ -113,7 +120,15 @@ impl Trust {
         if request.version() < Version::HTTP_11 {
             return Some(Forwarded::Http10);
         }
-        request.extensions().get::<Forwarded>().cloned()
+        let host = headers.get(header::HOST).and_then(|it| it.to_str().ok());
+        match request.extensions().get::<Forwarded>()? {
+            Forwarded::UnlessNamed { direct_address }
+                if host.and_then(|it| name_of(it).parse().ok()) == Some(direct_address.ip()) =>
+            {
+                None
+            }
+            evidence => Some(evidence.clone()),
+        }
     }
 
     /// Returns whether the client of a request has full access without a token.
@@ -145,11 +160,15 @@ impl Forwarded {
             return Some(Forwarded::NoAccount);
         };
         let foreign = clients::foreign_user(client, node);
-        if foreign.is_some() || node == direct_address {
+        if foreign.is_some() {
             return foreign;
         }
-        let check = tokio::task::spawn_blocking(move || clients::is_isolated(client, node));
-        let is_isolated = check.await.unwrap_or(false);
+        if node == direct_address {
+            return Some(Forwarded::UnlessNamed { direct_address });
+        }
+        // A relay may connect to the node before anybody connects to it.
+        let is_isolated =
+            stream.peek(&mut [0]).await.is_ok() && clients::is_isolated(client, node).await;
         (!is_isolated).then_some(Forwarded::Reachable { direct_address })
     }
 

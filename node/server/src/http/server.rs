@@ -188,14 +188,18 @@ async fn serve(
     direct_address: Option<SocketAddr>,
     slot: Arc<Slot>,
     mut service: Service,
-    stopped: watch::Receiver<bool>,
+    mut stopped: watch::Receiver<bool>,
 ) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
     let forwarded = match direct_address {
         #[cfg(target_os = "linux")]
-        Some(direct_address) => Forwarded::of_connection(&stream, direct_address).await,
+        Some(direct_address) => tokio::select! {
+            forwarded = Forwarded::of_connection(&stream, direct_address) => forwarded,
+            () = tokio::time::sleep(IDLE) => return,
+            () = stop_signal(&mut stopped) => return,
+        },
         _ => None,
     };
     let encryption = service.encryption.take();

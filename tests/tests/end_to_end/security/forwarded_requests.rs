@@ -215,7 +215,9 @@ fn a_relay_that_other_machines_can_reach_gets_only_a_redirect() {
         assert!(location.starts_with("http://127.") && !location.starts_with(&url));
         let direct = HttpClient::new(location.strip_suffix("/v1/whoami").unwrap());
         assert_eq!(direct.get("/v1/whoami").body["may"], json!(["admin"]));
-        get(&direct, "/v1/whoami", &PROXY).expect_problem(403, "E-unsecured");
+        for headers in [PROXY, [("Host", "localhost")]] {
+            get(&direct, "/v1/whoami", &headers).expect_problem(403, "E-unsecured");
+        }
     }
     let local = Relay::start("127.0.0.1", node, "plain").whoami(node);
     assert!(local.starts_with("HTTP/1.1 200"), "{local}");

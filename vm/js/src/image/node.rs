@@ -130,7 +130,7 @@ impl Flags {
     pub const HANDLED: Flags = Flags(1 << 5);
     /// An error that the script's own code has made, and not a package, the runtime or the engine. Only a promise is `HANDLED`.
     pub const OWN_ERROR: Flags = Flags::HANDLED;
-    /// The terms of a timer that a package has set in a workflow.
+    /// The terms of a timer that a package has set.
     pub const OF_PACKAGE: Flags = Flags::HANDLED;
     /// The coroutine is in its run's list of suspended calls, or the promise belongs to a handler.
     pub const TRACKED: Flags = Flags(1 << 6);
@@ -153,7 +153,7 @@ impl Flags {
     pub const DELETES: Flags = Flags(1 << 14);
     /// The promise was pending when a `Promise.race` or `Promise.any` of it settled.
     pub const LOST_RACE: Flags = Flags(1 << 15);
-    /// A try of a step has modified the data, which is younger than that try, after other code has had a chance to run.
+    /// The runtime has modified the data for a try that is older, after other code has had a chance to run.
     pub const WRITTEN_BY_TRY: Flags = Flags::LOST_RACE;
     /// Other code has modified the data while an older try had an undo log.
     pub const WRITTEN_BESIDE_LOG: Flags = Flags::TIMED_OUT;

@@ -156,7 +156,7 @@ impl Slot {
         let word = match self {
             Slot::Text(text) => text.short_word().unwrap_or_else(|| text.hash32().into()),
             Slot::Number(number) if !number.is_nan() => (number + 0.0).to_bits(),
-            Slot::Node(id) | Slot::Symbol(id) => u64::from(id.identity_hash()),
+            Slot::Node(id) | Slot::Symbol(id) | Slot::Variable(id) => u64::from(id.identity_hash()),
             Slot::BigInt(integer) => integer.iter_u64_digits().fold(0, mix),
             Slot::Address(address) => {
                 let key = address.key.iter().flat_map(|key| key.bytes());

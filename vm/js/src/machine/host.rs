@@ -156,6 +156,9 @@ pub trait Host<'p> {
     /// Notifies the host that a node older than [`Interest::boundary`] is about to be modified.
     fn note_write(&self, _: &mut Machine<'p>, _: HeapId) {}
 
+    /// Notifies the host that a node is about to be modified which is younger than that, but which other code may have seen.
+    fn note_young_write(&self, _: &mut Machine<'p>, _: HeapId) {}
+
     /// Notifies the host that code outside [`Interest::logging_try`] is about to modify a node.
     fn note_outside_write(&self, _: &mut Machine<'p>, _: HeapId) {}
 

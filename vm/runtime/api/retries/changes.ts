@@ -1,5 +1,6 @@
 // Keeps another try from repeating the changes that a try has made to older data. `vm/src/tasks/turn/changes.rs` records them.
 
+import { labelOf } from "../operator.ts";
 import { quiescence, scheduler } from "../tasks.ts";
 import type { Verdict } from "./failures.ts";
 import type { Try } from "./records.ts";
@@ -10,17 +11,13 @@ function checkChanges(current: Try): void {
 
 /** Completes `changedAt` in the turn in which a try has failed, while it can still return to its request. */
 export function noteChanges(current: Try, verdict: Verdict): void {
-  if (verdict === "restart") {
-    // Only a stream must begin again. Otherwise the function may have used the old value, or another message the new one.
-    if (current.assignedAt && current.changedAt === null) current.changedAt = current.assignedAt;
-    if (current.needsLibraryChanges) scheduler("closeUndoLog", current);
-  }
+  if (verdict === "restart" && current.needsLibraryChanges) scheduler("closeUndoLog", current);
   checkChanges(current);
 }
 
-/** Prepares the next try, unless that needs a decision or may repeat changes. Returns whether it has undone any. */
-export async function undoLibraryChanges(current: Try): Promise<boolean> {
-  if (!current.undoLog) return false;
+/** Prepares the next try, unless that needs a decision or may repeat changes. Returns whether it has undone those of a library. */
+export async function undoChanges(current: Try): Promise<boolean> {
+  if (!current.hasUndoLog) return false;
   // The `finally` blocks of the cancelled try must not run after the undo.
   await quiescence();
   checkChanges(current);
@@ -29,8 +26,13 @@ export async function undoLibraryChanges(current: Try): Promise<boolean> {
 
 /** Records the changes that remain of a try, for the next one and for the retry of a dead letter. */
 export function keepChanges(current: Try): void {
-  if (current.undoLog) scheduler("closeUndoLog", current);
-  const { step: { writes }, journal, last, changedAt, libraryChangeAt } = current;
+  if (current.hasUndoLog) scheduler("closeUndoLog", current);
+  const { step, journal, last, changedAt, libraryChangeAt } = current;
+  const { writes } = step;
+  // A client that has stored the timer's id may never set another, and so never send its batch.
+  if (current.hasLostTimer && changedAt !== null) {
+    scheduler("report", "cut-off", labelOf(step), "a try has failed and cancelled the timer of a package, which may still rely on it; call that package outside the step");
+  }
   if (writes && libraryChangeAt) writes.libraryChangeAt ??= libraryChangeAt;
   if (!changedAt) return;
   journal.changedAt = changedAt;

@@ -95,10 +95,11 @@ export interface Try {
   isAbandoned: boolean;
   /** The location of its first change to older data. While this is `null`, `vm/src/tasks/turn/changes.rs` watches for one. */
   changedAt?: string | null;
-  /** The location of its last assignment of a literal to older data. The VM sets it. */
-  assignedAt?: string;
-  /** Set by the VM while it can undo the changes of libraries, and the location of the first one that it cannot undo. */
-  undoLog?: object;
+  /** Set by the VM while it can undo its literals and the changes of libraries. */
+  hasUndoLog?: boolean;
+  /** Whether its end has cancelled the timer of a package, and the package may not know. */
+  hasLostTimer?: boolean;
+  /** The location of the first change by a library that the VM cannot undo. */
   libraryChangeAt?: string;
   /** Whether the previous try's were undone. */
   followsUndo?: boolean;

@@ -10,7 +10,7 @@ import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { undoing } from "./cancellations.ts";
-import { keepChanges, noteChanges, undoLibraryChanges } from "./changes.ts";
+import { keepChanges, noteChanges, undoChanges } from "./changes.ts";
 import { hasUnansweredWrite } from "./effects.ts";
 import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
 import type { Verdict } from "./failures.ts";
@@ -146,6 +146,7 @@ async function settleForgotten({ step, journal }: Try): Promise<void> {
 /** Cancels what a failed try has left running. If the function has thrown, `finally` blocks can still make requests. */
 async function cancelTry(current: Try): Promise<void> {
   current.timerFiredAt = undefined;
+  current.hasLostTimer = scheduler("hasPackageTimer", current.scope!);
   await runtime.cancelScope(current.scope!);
   abandonTry(current);
 }
@@ -320,14 +321,14 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       restarts = verdict === "restart" ? restarts + 1 : 0;
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
-      followsUndo = await undoLibraryChanges(current);
-      if (mayRepeat) current.changedAt = undefined;
+      followsUndo = await undoChanges(current);
+      if (mayRepeat && (current.changedAt || current.hasUndoLog)) current.changedAt = undefined;
     } catch (error) {
       if (current.end && isCancellation(error)) noteInterruption(current);
       abandonTry(current);
       throw error;
     } finally {
-      if (current.undoLog || current.changedAt) keepChanges(current);
+      if (current.hasUndoLog || current.changedAt !== null) keepChanges(current);
       if (undoing.size > 0) undoing.delete(current);
     }
   }

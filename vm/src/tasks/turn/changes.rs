@@ -1,18 +1,20 @@
 //! Records whether the function of a step has changed data that is older than its try, because another try would change it again.
 //!
 //! Nodes are numbered by age, so data is older than a try if its node precedes the try's scope. A change by the script needs a
-//! decision before the function runs again, whereas that of a library is [undone](undo_log) if possible. The write barrier
+//! decision before the function runs again, whereas a literal and the change of a library are [undone](undo_log) if possible. The write barrier
 //! charges nothing, because stored programs pass it too.
 
+mod assignments;
 mod authors;
+mod originals;
 mod records;
 mod sharing;
 mod undo_log;
 
 use self::authors::{Author, Call, author_of, is_module_state_of_package};
-use self::records::{ASSIGNED_AT, LIBRARY_CHANGE_AT, Try, WRITES, set};
+use self::originals::Original;
+use self::records::{LIBRARY_CHANGE_AT, Try, WRITES, WRITTEN, set};
 use self::sharing::Risk;
-use self::undo_log::Original;
 use super::Scheduler;
 use super::methods::{keep_original, originals_of};
 use super::tries::property;
@@ -21,8 +23,8 @@ use crate::program::Program;
 use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::error::Trap;
-use js::image::layout::{scope, symbol};
-use js::image::{Class, Slot};
+use js::image::layout::{scope, symbol, wait};
+use js::image::{Class, Flags, Slot};
 use js::machine::Machine;
 use js::machine::standard::Interest;
 
@@ -91,29 +93,44 @@ pub(super) fn note_write(
     }
 }
 
+/// Notes that the script or a package is about to modify a node that is younger than its try, but that other code may have seen.
+pub(super) fn note_young_write(machine: &mut Machine<'_>, target: HeapId) {
+    let is_new = |it: &Try| it.is_unchanged(machine) && !it.has_member(machine, WRITTEN, target);
+    let tries = Try::around(machine, machine.state.scope).filter(is_new);
+    for each in Vec::from_iter(tries) {
+        each.add_member(machine, WRITTEN, target);
+    }
+}
+
 /// Closes the undo log if the running code, which is outside its try, may come to depend on the logged changes.
 pub(super) fn note_outside_write(machine: &mut Machine<'_>, program: &Program, target: HeapId) {
     let Some(owner) = undo_log::logging_try(machine) else {
         return;
     };
+    if assignments::has(machine, owner, target, None) && author_of(machine, target).is_some() {
+        let key = Write::of(machine, target).and_then(|it| it.key);
+        if assignments::has(machine, owner, target, key.as_ref()) {
+            return undo_log::close(machine, program, owner);
+        }
+    }
     // A package may have checked that something is initialised, and rely on that after its next `await`.
     if machine.running_origin() == Some(FileOrigin::Package)
-        || undo_log::has(machine, owner, target)
+        || originals::has(machine, owner, target)
     {
-        undo_log::close(machine, program, owner);
+        undo_log::close_originals(machine, program, owner);
     }
 }
 
-/// Closes the undo log if the script, which is running outside its try, can see one of the logged changes.
+/// Does so too if the script, which is running outside that try, can see the change of a library.
 pub(super) fn note_outside_script(machine: &mut Machine<'_>, program: &Program) {
     let Some(owner) = undo_log::logging_try(machine) else {
         return;
     };
     let is_visible = |it: &Original| {
-        !is_module_state_of_package(machine, it.target) && undo_log::differs(machine, it, owner)
+        !is_module_state_of_package(machine, it.target) && originals::differs(machine, it, owner)
     };
-    if undo_log::originals(machine, owner).iter().any(is_visible) {
-        undo_log::close(machine, program, owner);
+    if originals::all(machine, owner).iter().any(is_visible) {
+        undo_log::close_originals(machine, program, owner);
     }
 }
 
@@ -136,22 +153,40 @@ fn note_own_write(
     let unchanged = Try::around(machine, Some(innermost.scope));
     let unchanged: Vec<Try> = unchanged.filter(|it| it.is_unchanged(machine)).collect();
     for each in unchanged {
-        let is_change = match &write.key {
+        let is_change = if each == innermost {
+            !log_assignment(machine, program, innermost, &write)
+        } else {
             // Another try of this step gets the inner step's result, but recreates the changed data.
-            _ if each != innermost => !each.is_younger_than(target.index()),
-            Some(key) if write.is_reset => {
-                each.add_reset(machine, target, key);
-                false
-            }
-            Some(key) => !write.is_literal && !each.has_reset(machine, target, key),
-            None => true,
+            !each.is_younger_than(target.index())
         };
         if is_change {
             each.note_change(machine, write.place(program));
-        } else if write.is_literal && each == innermost {
-            set(machine, each.record, ASSIGNED_AT, write.place(program));
         }
     }
+}
+
+/// Returns whether the undo log covers a write by the script.
+fn log_assignment(machine: &mut Machine<'_>, program: &Program, owner: Try, write: &Write) -> bool {
+    let Some(key) = &write.key else {
+        return false;
+    };
+    if assignments::has(machine, owner, write.target, Some(key)) {
+        return true;
+    }
+    if !write.is_literal || !assignments::has_room(machine, owner, write.target) {
+        return false;
+    }
+    if !originals::has(machine, owner, write.target) && is_running(machine, owner) {
+        undo_log::open(machine, program, owner);
+        assignments::add(
+            machine,
+            owner,
+            write.target,
+            key.clone(),
+            write.place(program),
+        );
+    }
+    true
 }
 
 fn note_library_write(
@@ -161,7 +196,7 @@ fn note_library_write(
     innermost: Try,
     target: HeapId,
 ) {
-    if undo_log::has(machine, innermost, target) {
+    if originals::has(machine, innermost, target) {
         return;
     }
     let call = Call::running(machine);
@@ -179,9 +214,10 @@ fn note_library_write(
     {
         return;
     }
+    undo_log::open(machine, program, innermost);
     // The scheduler keeps its own flags in the node of the instance.
-    if target == instance || !undo_log::add(machine, program, innermost, target, offset) {
-        undo_log::note_lasting_change(machine, program, innermost, target, offset);
+    if target == instance || !originals::add(machine, innermost, target, offset) {
+        originals::note_lasting_change(machine, program, innermost, target, offset);
     }
 }
 
@@ -227,15 +263,8 @@ impl Scheduler<'_, '_> {
             return Ok(());
         };
         let used = sharing::used_by_others(machine, current);
-        if let Some(original) = used.found {
-            let program = self.setting.program;
-            undo_log::note_lasting_change(
-                machine,
-                program,
-                current,
-                original.target,
-                original.offset,
-            );
+        if used.found.is_some() {
+            undo_log::close(machine, self.setting.program, current);
         }
         let stored = self.setting.tasks.iter().flat_map(|it| it.image.overlay());
         let base_length = machine.heap.nodes.base().nodes.len() as u32;
@@ -252,6 +281,16 @@ impl Scheduler<'_, '_> {
             current.note_change(machine, location.into());
         }
         machine.spend_on_scan(used.work + shared.work)
+    }
+
+    /// Implements the operation `hasPackageTimer`.
+    pub(super) fn has_package_timer(&self, scope: Option<HeapId>) -> bool {
+        let machine = &*self.machine;
+        self.changes.table.timers.iter().any(|timer| {
+            let terms = machine.node(timer.terms);
+            let mut scopes = scopes_from(machine, terms.slot(wait::SCOPE).as_node());
+            terms.has(Flags::OF_PACKAGE) && scopes.any(|it| Some(it) == scope)
+        })
     }
 
     /// Implements the operation `closeUndoLog`.

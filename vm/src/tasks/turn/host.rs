@@ -168,6 +168,10 @@ impl<'p> Host<'p> for TaskHost<'_> {
         }
     }
 
+    fn note_young_write(&self, machine: &mut Machine<'p>, target: HeapId) {
+        changes::note_young_write(machine, target);
+    }
+
     fn note_outside_write(&self, machine: &mut Machine<'p>, target: HeapId) {
         if self.instance_for_script().is_some() {
             changes::note_outside_write(machine, self.setting.program, target);

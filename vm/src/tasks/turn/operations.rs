@@ -51,6 +51,7 @@ operations! { it;
     "withdrawReply"(details: String) => it.withdraw_reply(details);
     "repliedCall"() => it.changes.replied_call.map_or(Value::Undefined, Value::Node);
     "checkChanges"(current: Option<HeapId>, body: Option<HeapId>) => it.check_changes(current, body);
+    "hasPackageTimer"(scope: Option<HeapId>) => it.has_package_timer(scope);
     "closeUndoLog"(current: Option<HeapId>) => it.close_undo_log(current);
     "applyUndoLog"(current: Option<HeapId>) => it.apply_undo_log(current);
     "isInOwnCode"() => it.is_in_own_code();

@@ -47,18 +47,19 @@ impl<'p> Scheduler<'_, 'p> {
             && property(self.machine, Intrinsic::Runtime.id(), "isFinishing") == Some(&true.into())
     }
 
-    /// Marks a timer for which the end of the run waits, because a client may send its batch from it.
+    /// Marks the timer of a package, from which a client may send its batch. The end of a workflow waits for it.
     pub(super) fn note_package_timer(&mut self, terms: HeapId, delay_ms: u64) {
-        if self.machine.semantics.reports_unfinished_work()
-            && self.setting.is_workflow()
-            && called_package(self.machine).is_some()
-        {
+        let is_marked = self.machine.semantics.reports_unfinished_work();
+        if !is_marked || called_package(self.machine).is_none() {
+            return;
+        }
+        self.machine
+            .node_mut(terms)
+            .set_flag(Flags::OF_PACKAGE, true);
+        if self.setting.is_workflow() {
             let deadline_ms = self.setting.context.now_ms.saturating_add(delay_ms);
             self.machine
                 .set_field(terms, wait::DEADLINE, deadline_ms as f64);
-            self.machine
-                .node_mut(terms)
-                .set_flag(Flags::OF_PACKAGE, true);
         }
     }
 

@@ -20,8 +20,6 @@ pub(super) struct Write {
     pub(super) is_literal: bool,
     /// Whether its function has read the earlier value.
     pub(super) is_update: bool,
-    /// Whether it assigns a literal, and no condition of the script can skip it.
-    pub(super) is_reset: bool,
 }
 
 impl Write {
@@ -39,7 +37,6 @@ impl Write {
             offset: is_own(machine, function).then_some(offset),
             is_literal,
             is_update,
-            is_reset: is_literal && sites.iter().all(|it| is_always_reached(machine, *it)),
             key,
         })
     }
@@ -52,7 +49,6 @@ impl Write {
             offset: Some(offset),
             is_literal: false,
             is_update: true,
-            is_reset: false,
         }
     }
 
@@ -167,21 +163,4 @@ fn is_update(instructions: &[Instruction], site: u32) -> bool {
         ) => read == capture,
         _ => false,
     })
-}
-
-/// Returns whether no branch of the script can skip an instruction. `this.count ??= 0` resets nothing in a second try.
-fn is_always_reached(machine: &Machine<'_>, (function, site): (FunctionIndex, u32)) -> bool {
-    let earlier = machine
-        .code
-        .function(function)
-        .instructions
-        .iter()
-        .take(site as usize);
-    let mut branches = earlier.filter(|it| {
-        !matches!(
-            it,
-            Instruction::PushHandler(_) | Instruction::Suspend { .. }
-        )
-    });
-    !is_own(machine, function) || branches.all(|it| it.target().is_none_or(|target| target <= site))
 }

@@ -7,8 +7,10 @@ use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::sync::Once;
+use std::time::Instant;
 
 use rustix::io::Errno;
+use tokio::sync::Mutex;
 
 use super::Forwarded;
 use super::processes::{Process, Processes};
@@ -45,12 +47,41 @@ fn is_unsupported(own_end: Result<Socket, Errno>) -> bool {
     true
 }
 
-/// Returns whether the client's process is known to be out of reach of other machines. This reads `/proc`, and so blocks.
-pub(super) fn is_isolated(client: SocketAddr, node: SocketAddr) -> bool {
+/// The result of examining a process.
+struct Verdict {
+    began: Instant,
+    sockets: HashSet<Inode>,
+    is_isolated: bool,
+}
+
+/// Returns whether the client's process is known to be out of reach of other machines, now that it has sent something.
+pub(super) async fn is_isolated(client: SocketAddr, node: SocketAddr) -> bool {
+    // An examination takes milliseconds, so they run one at a time, and each covers all connections that have waited for it.
+    static LATEST: Mutex<Option<Verdict>> = Mutex::const_new(None);
+    let arrived = Instant::now();
     let Ok(socket) = sockets::find(client, node) else {
         return is_unsupported(sockets::find(node, client));
     };
-    sockets::tcp().is_ok_and(|tcp| !Network::of(&tcp).reaches(socket))
+    let mut latest = LATEST.lock().await;
+    let applies = |it: &&Verdict| it.began >= arrived && it.sockets.contains(&socket.inode);
+    if latest.as_ref().filter(applies).is_none() {
+        let examined = tokio::task::spawn_blocking(move || examine(socket));
+        *latest = examined.await.ok().flatten();
+    }
+    latest.as_ref().is_some_and(|it| it.is_isolated)
+}
+
+/// Returns `None` if the process or the sockets are hidden.
+fn examine(client: Socket) -> Option<Verdict> {
+    let began = Instant::now();
+    let mut processes = Processes::list();
+    let own_sockets = processes.holder_of(client.inode)?.sockets.clone();
+    let network = Network::of(&sockets::tcp().ok()?);
+    Some(Verdict {
+        began,
+        sockets: own_sockets,
+        is_isolated: !network.reaches(client, processes),
+    })
 }
 
 /// How a process is related to the client.
@@ -129,9 +160,8 @@ impl Network {
     }
 
     /// Returns whether another machine may reach the holder of a socket, also through other local processes.
-    fn reaches(&self, client: Socket) -> bool {
+    fn reaches(&self, client: Socket, mut processes: Processes) -> bool {
         let own = std::process::id();
-        let mut processes = Processes::list();
         let mut visited = HashSet::new();
         let mut pending = vec![(client, Role::Sender)];
         while let Some((socket, role)) = pending.pop() {
@@ -174,8 +204,8 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn a_client_is_trusted_while_a_trusted_user_holds_its_socket() {
+    #[tokio::test]
+    async fn a_client_is_trusted_while_a_trusted_user_holds_its_socket() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let node = listener.local_addr().unwrap();
         let connection = TcpStream::connect(node).unwrap();
@@ -183,11 +213,11 @@ mod tests {
         let own = rustix::process::geteuid().as_raw();
 
         assert_eq!(foreign_user(client, node), None);
-        assert!(is_isolated(client, node));
+        assert!(is_isolated(client, node).await);
         let to_others = user_other_than([own + 1, own + 2], client, node);
         assert_eq!(to_others, Some(Forwarded::Account(own)));
         drop(connection);
         assert_eq!(foreign_user(client, node), Some(Forwarded::NoAccount));
-        assert!(!is_isolated(client, node));
+        assert!(!is_isolated(client, node).await);
     }
 }

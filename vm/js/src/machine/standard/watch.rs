@@ -1,7 +1,7 @@
 //! The write barrier, through which the host learns of changes to data that is older than the running code.
 //!
 //! Nodes are numbered by age. A write to a node that is older than the host's boundary is reported. A younger node can be
-//! shared too, but reporting those writes would slow down every stream, so they only leave a flag. Nothing here is charged.
+//! shared too, but reporting those writes would slow down every stream, so they leave only a mark. Nothing here is charged.
 
 use crate::bytecode::standard::FileOrigin;
 use crate::data::value::HeapId;
@@ -13,7 +13,8 @@ use crate::machine::Machine;
 pub struct Interest {
     /// Writes to older nodes are passed to `Host::note_write`.
     pub boundary: Option<HeapId>,
-    /// Whether the boundary is the scope of a try, so that younger nodes get [`Flags::WRITTEN_BY_TRY`].
+    /// Whether the boundary is the scope of a try, so that younger nodes are passed to `Host::note_young_write`. The runtime's
+    /// own records are written in every step, so its writes only leave [`Flags::WRITTEN_BY_TRY`].
     pub is_try: bool,
     /// The scope of another try, which has an undo log. `Host::note_outside_write` gets the writes to older nodes and those
     /// of packages, and `Host::note_outside_script` the script's first. Younger nodes get [`Flags::WRITTEN_BESIDE_LOG`].
@@ -32,6 +33,8 @@ pub(crate) struct Watch {
     /// Whether the job that has opened that log is still running. The caller of a step must be able to await it.
     is_opening_job: bool,
     has_reported_script: bool,
+    /// The young node that was reported last, which a loop writes again.
+    last_young: Option<HeapId>,
 }
 
 impl HeapNode {
@@ -90,6 +93,7 @@ impl Machine<'_> {
         let watch = &mut self.state.watch;
         watch.interest = None;
         watch.has_reported_script = false;
+        watch.last_young = None;
         watch.below = match self.state.scope {
             _ if watch.has_undo_log => u32::MAX,
             Some(_) => watch.entered_at,
@@ -126,8 +130,23 @@ impl Machine<'_> {
         }
         match interest.boundary {
             Some(boundary) if id.index() < boundary.index() => host.note_write(self, id),
-            Some(_) if interest.is_try => self.flag_shared(id, Flags::WRITTEN_BY_TRY),
+            Some(_) if interest.is_try => self.examine_young_write(id),
             _ => {}
+        }
+    }
+
+    fn examine_young_write(&mut self, id: HeapId) {
+        let watch = &self.state.watch;
+        if id.index() >= watch.entered_at
+            || watch.last_young == Some(id)
+            || !self.node(id).is_data()
+        {
+            return;
+        }
+        self.state.watch.last_young = Some(id);
+        match self.running_origin() {
+            Some(FileOrigin::Script | FileOrigin::Package) => self.host.note_young_write(self, id),
+            _ => self.flag_shared(id, Flags::WRITTEN_BY_TRY),
         }
     }
 

@@ -4,17 +4,14 @@ use crate::tasks::turn::tries::property;
 use crate::tasks::turn::writes::scopes_from;
 use js::data::value::HeapId;
 use js::image::layout::scope;
-use js::image::{Attributes, Class, HeapNode, Slot};
+use js::image::{Attributes, Class, HeapNode, Payload, Slot};
 use js::machine::Machine;
 
 const CHANGED_AT: &str = "changedAt";
-pub(super) const ASSIGNED_AT: &str = "assignedAt";
 pub(super) const LIBRARY_CHANGE_AT: &str = "libraryChangeAt";
 pub(super) const WRITES: &str = "writes";
-/// Lists the nodes and keys that a try has reset.
-const RESET: &str = "reset";
-/// The number of slots that a try can make its own.
-const RESETS_MAX: usize = 16;
+/// The set of the nodes that are younger than a try, and that it has written after other code has had a chance to run.
+pub(super) const WRITTEN: &str = "written";
 
 /// One execution of a step's function.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,23 +59,37 @@ impl Try {
         }
     }
 
-    /// Returns the nodes and keys to which it has assigned a literal that no condition can skip.
-    pub(super) fn resets(self, machine: &Machine<'_>) -> Vec<[Slot; 2]> {
-        let list = self.node(machine, RESET).map(|it| &machine.node(it).slots);
+    pub(super) fn has_member(self, machine: &Machine<'_>, name: &str, id: HeapId) -> bool {
+        let members = self
+            .node(machine, name)
+            .and_then(|it| machine.node(it).entries());
+        members.is_some_and(|it| it.get(&reference_to(machine, id)).is_some())
+    }
+
+    /// Adds a node to one of its sets, which the first call creates. They keep no node alive.
+    pub(super) fn add_member(self, machine: &mut Machine<'_>, name: &str, id: HeapId) {
+        let members = self.node(machine, name).unwrap_or_else(|| {
+            let empty = HeapNode::new(Class::WeakSet, None);
+            let empty = empty.with_payload(Payload::Entries(Box::default()));
+            let members = machine.heap.nodes.add(empty, false);
+            set(machine, self.record, name, Slot::Node(members));
+            members
+        });
+        let member = reference_to(machine, id);
+        if let Some(entries) = machine.heap.nodes.get_mut(members).entries_mut() {
+            entries.insert(member, Slot::Undefined);
+        }
+    }
+
+    /// Returns one of its lists.
+    pub(super) fn entries<const N: usize>(
+        self,
+        machine: &Machine<'_>,
+        name: &str,
+    ) -> Vec<[Slot; N]> {
+        let list = self.node(machine, name).map(|it| &machine.node(it).slots);
         let slots = list.map_or(Vec::new(), |it| it.to_vec(0..it.len()));
         slots.as_chunks().0.to_vec()
-    }
-
-    pub(super) fn has_reset(self, machine: &Machine<'_>, target: HeapId, key: &Slot) -> bool {
-        let resets = self.resets(machine);
-        (resets.iter()).any(|it| it[0].reference() == Some(target) && it[1] == *key)
-    }
-
-    pub(super) fn add_reset(self, machine: &mut Machine<'_>, target: HeapId, key: &Slot) {
-        if self.resets(machine).len() < RESETS_MAX && !self.has_reset(machine, target, key) {
-            let entry = [reference_to(machine, target), key.clone()];
-            self.append(machine, RESET, entry);
-        }
     }
 
     /// Adds slots to one of its lists, which the first call creates.

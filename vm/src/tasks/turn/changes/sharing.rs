@@ -1,13 +1,13 @@
 //! Finds writes to data that is younger than a try, but shared with other code.
 //!
 //! Another method may replace a list to which the try then appends, or append to a list that a package has created during the try.
-//! The write barrier only flags such nodes. Whether they are shared is determined here, if the function is about to run again.
+//! The write barrier only marks such nodes. Whether they are shared is determined here, if the function is about to run again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::authors::{creator_of, is_of_runtime};
-use super::records::Try;
-use super::undo_log::{self, Original};
+use super::records::{Try, WRITTEN};
+use super::{assignments, originals};
 use crate::tasks::turn::writes::scopes_from;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
@@ -86,15 +86,15 @@ impl<'m, 'p> Walk<'m, 'p> {
         }
     }
 
-    /// Returns whether it reaches data with this flag that is younger than the try.
-    fn finds(&mut self, flag: Flags) -> bool {
+    /// Returns whether it reaches marked data that is younger than the try.
+    fn finds(&mut self, is_marked: impl Fn(HeapId) -> bool) -> bool {
         while let Some(id) = self.unread.pop() {
             if id.index() < self.first || !self.seen.insert(id.index()) {
                 continue;
             }
             let node = self.machine.node(id);
-            let is_flagged = node.is_data() && node.class != Class::Error && node.has(flag);
-            if is_flagged && !self.owner.is_younger_than(id.index()) {
+            let is_young = !self.owner.is_younger_than(id.index());
+            if is_young && node.is_data() && node.class != Class::Error && is_marked(id) {
                 return true;
             }
             self.unread
@@ -152,15 +152,25 @@ pub(super) struct Finding<T> {
     pub(super) work: usize,
 }
 
-/// Finds a logged node to which the try has attached data that other code has modified since. An undo would lose that change.
-pub(super) fn used_by_others(machine: &Machine<'_>, owner: Try) -> Finding<Original> {
+/// Returns whether the try has attached data to a logged node or slot, which other code has modified since. An undo would lose
+/// that change.
+pub(super) fn used_by_others(machine: &Machine<'_>, owner: Try) -> Finding<()> {
     let mut walk = Walk::new(machine, owner, owner.scope.index());
-    let found = undo_log::originals(machine, owner).into_iter().find(|it| {
-        walk.read(it.target);
-        walk.finds(Flags::WRITTEN_BESIDE_LOG)
-    });
-    let work = walk.seen.len();
-    Finding { found, work }
+    for original in originals::all(machine, owner) {
+        walk.read(original.target);
+    }
+    walk.unread.extend(assigned_values(machine, owner));
+    let is_used = walk.finds(|id| machine.node(id).has(Flags::WRITTEN_BESIDE_LOG));
+    Finding {
+        found: is_used.then_some(()),
+        work: walk.seen.len(),
+    }
+}
+
+fn assigned_values(machine: &Machine<'_>, owner: Try) -> Vec<HeapId> {
+    let assignments = assignments::all(machine, owner).into_iter();
+    let values = assignments.filter_map(|it| it.current(machine).reference());
+    values.collect()
 }
 
 /// Searches the data that the next try would find again for what this one has left there. `roots` are the instance and the
@@ -173,16 +183,11 @@ pub(super) fn shared_with_next_try(
 ) -> Finding<Risk> {
     let base = machine.heap.nodes.base();
     let mut walk = Walk::new(machine, owner, base.nodes.len() as u32);
-    let originals = undo_log::originals(machine, owner).into_iter();
+    // The next try finds the data as it is after an undo.
+    let originals = originals::all(machine, owner).into_iter();
     walk.replaced = originals.map(|it| (it.target.index(), it.copy)).collect();
-    // The next try replaces these values before it uses them.
-    for [target, key] in owner.resets(machine) {
-        let value = target.reference().and_then(|id| match key {
-            Slot::Null => machine.node(id).slot(0).reference(),
-            key => machine.node(id).properties.get(&key)?.value.reference(),
-        });
-        walk.seen.extend(value.map(HeapId::index));
-    }
+    let assigned = assigned_values(machine, owner).into_iter();
+    walk.seen.extend(assigned.map(HeapId::index));
     walk.unread.extend(roots);
     let variables = variables_outside_runtime(machine);
     for index in modified {
@@ -194,7 +199,10 @@ pub(super) fn shared_with_next_try(
             walk.read(HeapId::new(index, false));
         }
     }
-    let written = walk.finds(Flags::WRITTEN_BY_TRY).then_some(Risk::Written);
+    let is_written = |id: HeapId| {
+        machine.node(id).has(Flags::WRITTEN_BY_TRY) || owner.has_member(machine, WRITTEN, id)
+    };
+    let written = walk.finds(is_written).then_some(Risk::Written);
     let found = written.or(walk.has_callback.then_some(Risk::Callback));
     let work = walk.seen.len() + variables.len();
     Finding { found, work }
