@@ -98,7 +98,7 @@ struct Network {
     by_inode: HashMap<Inode, Socket>,
     by_addresses: HashMap<(SocketAddr, SocketAddr), Socket>,
     listening_ports: HashSet<u16>,
-    unix_servers: LazyCell<HashSet<Inode>>,
+    unix_clients: LazyCell<HashSet<Inode>>,
 }
 
 impl Network {
@@ -110,7 +110,7 @@ impl Network {
             by_inode: all.map(|it| (it.inode, it)).collect(),
             by_addresses: tcp.iter().filter_map(addressed).collect(),
             listening_ports: listeners.map(|it| it.local.port()).collect(),
-            unix_servers: LazyCell::new(sockets::unix_servers),
+            unix_clients: LazyCell::new(sockets::unix_clients),
         }
     }
 
@@ -147,10 +147,11 @@ impl Network {
     /// A connection that its client has reset is no longer listed, although its bytes may still be passed on. The listener that
     /// has accepted it is, perhaps in the parent. A child can hold the connection too, as with `ssh -J`.
     fn is_exposed(&self, process: &Process) -> bool {
-        let is_unix_server = |it| !self.by_inode.contains_key(it) && self.unix_servers.contains(it);
+        // A connection from another network namespace is not listed at all.
+        let is_server = |it| !self.by_inode.contains_key(&it) && !self.unix_clients.contains(&it);
         let has_public_socket = |it: &Process| self.sockets_of(it).any(is_public);
         has_public_socket(process)
-            || process.sockets.iter().any(is_unix_server)
+            || process.has_unix_socket(is_server)
             || process
                 .forked_from()
                 .as_ref()

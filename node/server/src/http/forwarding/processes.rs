@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::fs;
 use std::os::unix::fs::FileTypeExt;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use rustix::process::{Pid, getpgid};
@@ -16,18 +17,32 @@ pub(super) struct Process {
     pub(super) id: u32,
     /// Empty if the process has ended, or its descriptors are hidden from this user.
     pub(super) sockets: HashSet<Inode>,
+    /// The paths of those that it has not inherited as a standard stream.
+    paths: Vec<(Inode, PathBuf)>,
 }
 
 impl Process {
     fn read(id: u32) -> Process {
         let descriptors = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten();
-        let inode = |entry: fs::DirEntry| {
+        let socket = |entry: fs::DirEntry| {
             let target = fs::read_link(entry.path()).ok()?;
             let number = target.to_str()?.strip_prefix("socket:[")?;
-            number.strip_suffix(']')?.parse().ok()
+            Some((number.strip_suffix(']')?.parse().ok()?, entry.path()))
         };
-        let sockets = descriptors.flatten().filter_map(inode).collect();
-        Process { id, sockets }
+        let mut paths: Vec<(Inode, PathBuf)> = descriptors.flatten().filter_map(socket).collect();
+        let sockets = paths.iter().map(|(inode, _)| *inode).collect();
+        paths.retain(|(_, path)| !["0", "1", "2"].iter().any(|it| path.ends_with(it)));
+        Process { id, sockets, paths }
+    }
+
+    /// Returns whether one of the sockets that `is_selected` accepts is a Unix socket.
+    pub(super) fn has_unix_socket(&self, is_selected: impl Fn(Inode) -> bool) -> bool {
+        self.paths.iter().any(|(inode, path)| {
+            let mut protocol = [0; 32];
+            is_selected(*inode)
+                && rustix::fs::getxattr(path, "system.sockprotoname", &mut protocol[..]).is_ok()
+                && protocol.starts_with(b"UNIX")
+        })
     }
 
     /// Returns its parent if that runs the same executable, as does a server that forks for each connection.

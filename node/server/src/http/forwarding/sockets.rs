@@ -70,16 +70,16 @@ pub(super) fn udp() -> impl Iterator<Item = Socket> {
     all.filter(|it| it.remote.is_none_or(|remote| remote.port() != DNS_PORT))
 }
 
-/// Lists the Unix sockets that have a name, which are the listeners and the connections that they have accepted.
-pub(super) fn unix_servers() -> HashSet<Inode> {
+/// Lists the Unix sockets without a name. The others are listeners, or connections that those have accepted.
+pub(super) fn unix_clients() -> HashSet<Inode> {
     let table = std::fs::read("/proc/net/unix").unwrap_or_default();
-    let named = |line: &str| {
+    let unnamed = |line: &str| {
         let mut columns = line.split_whitespace().skip(6);
         let inode = columns.next()?.parse().ok()?;
-        columns.next().map(|_path| inode)
+        columns.next().is_none().then_some(inode)
     };
     let table = String::from_utf8_lossy(&table);
-    table.lines().filter_map(named).collect()
+    table.lines().filter_map(unnamed).collect()
 }
 
 fn list(family: AddressFamily, protocol: u8) -> Result<Vec<Socket>, Errno> {
