@@ -26,7 +26,7 @@ use js::error::Trap;
 use js::image::layout::{scope, symbol, wait};
 use js::image::{Class, Flags, Slot};
 use js::machine::Machine;
-use js::machine::standard::Interest;
+use js::machine::host::Interest;
 
 /// Continues to watch for the code that closes an undo log of an earlier turn.
 pub(super) fn resume_undo_log(machine: &mut Machine<'_>) {

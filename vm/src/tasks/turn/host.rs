@@ -11,8 +11,8 @@ use js::data::{Address, Data, Symbolic};
 use js::error::Trap;
 use js::image::Intrinsic;
 use js::machine::Machine;
-use js::machine::host::{DrawKind, Host, Misuse};
-use js::machine::standard::{Completion, Interest};
+use js::machine::host::{DrawKind, Host, Interest, Misuse};
+use js::machine::standard::Completion;
 use js::text::Text;
 
 pub(super) struct TaskHost<'a> {

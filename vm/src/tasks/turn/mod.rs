@@ -389,9 +389,7 @@ fn run_once(
         let limits = raised.as_ref().unwrap_or(context.limits);
         let semantics = context.semantics;
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
-        machine.load_image(setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image));
-        self::changes::resume_undo_log(&mut machine);
-        machine.state.is_strict = setting.definition.is_strict(semantics);
+        load_run(&mut machine, &setting);
         let end = match drive(&mut machine, &host, input) {
             // A run that kills itself unwinds with a trap, but its turn counts.
             Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
@@ -429,6 +427,13 @@ fn run_once(
         turn.notes.extend(lines.into_iter().map(Note::Console));
     }
     turn
+}
+
+#[inline]
+fn load_run<'p>(machine: &mut Machine<'p>, setting: &Setting<'p>) {
+    machine.load_image(setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image));
+    machine.state.is_strict = setting.definition.is_strict(machine.semantics);
+    self::changes::resume_undo_log(machine);
 }
 
 /// Searches stop early at their limit, so nothing that a turn has decided since then counts. A trap becomes an error.

@@ -45,7 +45,6 @@ pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
 pub use coroutines::Resume;
 pub use promises::{Capability, Event};
 pub use properties::Descriptor;
-pub use watch::Interest;
 
 /// The result of evaluating script code.
 pub type Completion<'p> = Result<Value<'p>, Trap>;

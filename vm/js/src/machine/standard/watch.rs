@@ -7,19 +7,7 @@ use crate::bytecode::standard::FileOrigin;
 use crate::data::value::HeapId;
 use crate::image::{Class, Flags, HeapNode};
 use crate::machine::Machine;
-
-/// The writes of the current scope that matter to the host. It is asked once, at the first write after a change of scope.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Interest {
-    /// Writes to older nodes are passed to `Host::note_write`.
-    pub boundary: Option<HeapId>,
-    /// Whether the boundary is the scope of a try, so that younger nodes are passed to `Host::note_young_write`. The runtime's
-    /// own records are written in every step, so its writes only leave [`Flags::WRITTEN_BY_TRY`].
-    pub is_try: bool,
-    /// The scope of another try, which has an undo log. `Host::note_outside_write` gets the writes to older nodes and those
-    /// of packages, and `Host::note_outside_script` the script's first. Younger nodes get [`Flags::WRITTEN_BESIDE_LOG`].
-    pub logging_try: Option<HeapId>,
-}
+use crate::machine::host::Interest;
 
 /// The state of the barrier.
 #[derive(Debug, Default)]
