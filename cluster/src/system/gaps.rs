@@ -1,4 +1,4 @@
-//! The periods in which workers may have lost messages of their plain subjects.
+//! The periods in which workers may have lost messages of their subjects or streams.
 //!
 //! They are replicated, because the node that notices one may well be the next to restart.
 
@@ -25,6 +25,10 @@ pub enum GapCause {
     Removed,
     /// No worker can accept the messages.
     Invalid,
+    /// A stream had deleted the messages before they were read.
+    Deleted,
+    /// A stream was recreated, or has lost its end.
+    Replaced,
 }
 
 /// A period in which a worker may have lost messages. The worker, the cause and the start identify it.

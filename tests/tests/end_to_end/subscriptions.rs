@@ -235,6 +235,7 @@ fn a_recreated_stream_is_consumed_from_its_start() {
         metrics.contains("troupe_subscriptions_renewed_total 1\n"),
         "{metrics}"
     );
+    subjects::await_report(cluster.any(), "the stream was recreated");
 }
 
 /// Returns JetStream's description of the stream's consumer.
@@ -375,6 +376,9 @@ fn a_removed_subscription_misses_no_message_silently() {
         await_orders(&node, expected);
         let missed = format!("troupe_subscription_missed_total {}\n", 6 - expected.len());
         assert!(node.get("/metrics").text.contains(&missed), "{retention}");
+        if retention == "limits" {
+            subjects::await_report(cluster.any(), "has lost 2 messages of `jetstream:ORDERS`");
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 //! The leader of one shard reads each stream. A subject cannot wait for an election, so its reader does not depend on who leads.
 
 mod feed;
+mod gaps;
 mod jetstream;
 mod plan;
 mod status;
@@ -21,11 +22,10 @@ use vm::options::Subscription;
 
 use crate::gateway::Gateway;
 use crate::outgoing::EgressPolicy;
+pub(crate) use gaps::{gap_problems, recent_gaps};
 use plan::{Plan, plans};
 use status::Registration;
 pub use status::{FailingSubscription, Subscriptions};
-use subject::GapRecorder;
-pub(crate) use subject::{gap_problems, recent_gaps};
 use subjects::Subjects;
 
 /// How often a node checks which subscriptions it should run. Bounds how long a stream is unserved after an election.
@@ -41,7 +41,7 @@ pub fn serve_subscriptions(
 ) -> JoinHandle<()> {
     let (gateway, egress) = (Arc::clone(gateway), Arc::clone(egress));
     tokio::spawn(async move {
-        let gaps = Arc::new(GapRecorder::default());
+        let gaps = statuses.gaps();
         let mut subjects = Subjects::new(&gateway, &statuses, &gaps);
         tokio::select! {
             never = follow(&gateway, &egress, &statuses, &mut subjects) => match never {},

@@ -3,20 +3,19 @@
 //! Each change of status is logged once, however often a subscription is retried.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
+use cluster::system::{GapCause, SubjectGap};
 use parking_lot::Mutex;
-use tokio::time::Instant;
 use transport::Address;
 use vm::options::Subscription;
 
+use super::gaps::GapRecorder;
+
 const REFUSED: &str = "the NATS server rejects the subscription; it is retried until the permissions of this \
                        node's user allow it";
-
-/// How long missed messages are listed as a problem.
-const MISSED_REPORTED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The subscriptions that a node serves.
 #[derive(Default)]
@@ -29,14 +28,9 @@ pub struct Subscriptions {
 struct Counters {
     renewed: AtomicU64,
     rejected: AtomicU64,
-    /// For each worker, the messages that its stream had deleted before they were read.
-    missed: Mutex<BTreeMap<Address, Missed>>,
-}
-
-#[derive(Clone, Copy)]
-struct Missed {
-    count: u64,
-    at: Instant,
+    /// The messages that streams had deleted before they were read.
+    missed: AtomicU64,
+    gaps: Arc<GapRecorder>,
 }
 
 pub(super) struct SubscriptionStatus {
@@ -155,24 +149,11 @@ impl Subscriptions {
     /// Returns the number of messages that streams had deleted before they were read.
     #[must_use]
     pub fn missed(&self) -> u64 {
-        self.counters
-            .missed
-            .lock()
-            .values()
-            .map(|it| it.count)
-            .sum()
+        self.counters.missed.load(Ordering::Relaxed)
     }
 
-    /// Returns the workers that have recently missed messages, each with its total.
-    #[must_use]
-    pub fn recently_missed(&self) -> Vec<(Address, u64)> {
-        let missed = self.counters.missed.lock();
-        let recent = missed
-            .iter()
-            .filter(|(_, it)| it.at.elapsed() < MISSED_REPORTED_FOR);
-        recent
-            .map(|(worker, it)| (worker.clone(), it.count))
-            .collect()
+    pub(super) fn gaps(&self) -> Arc<GapRecorder> {
+        Arc::clone(&self.counters.gaps)
     }
 }
 
@@ -187,22 +168,17 @@ impl SubscriptionStatus {
         self.counters.rejected.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts messages that the stream had deleted before they were read. `before` is the number of the next one.
-    pub(super) fn count_missed(&self, count: u64, before: u64) {
-        let mut missed = self.counters.missed.lock();
-        let earlier = missed.get(&self.worker).copied();
-        // A stream that keeps only the latest message of each subject has many gaps.
-        if earlier.is_none_or(|it| it.at.elapsed() > Duration::from_secs(1)) {
-            tracing::error!(worker = %self.worker, source = self.source, count, before, "the stream has deleted unread messages");
-        }
-        let count = count + earlier.map_or(0, |it| it.count);
-        missed.insert(
-            self.worker.clone(),
-            Missed {
-                count,
-                at: Instant::now(),
-            },
-        );
+    /// Reports a period in which a stream has lost messages, with their number if that is known.
+    pub(super) fn report_gap(&self, cause: GapCause, period_ms: Range<u64>, lost: u64) {
+        self.counters.missed.fetch_add(lost, Ordering::Relaxed);
+        self.counters.gaps.add(SubjectGap {
+            worker: self.worker.clone(),
+            subject: self.source.clone(),
+            cause,
+            from_ms: period_ms.start.min(period_ms.end),
+            to_ms: period_ms.end,
+            lost,
+        });
     }
 
     pub(super) fn set_healthy(&self) {

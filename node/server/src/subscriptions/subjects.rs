@@ -10,9 +10,10 @@ use tokio::time::Instant;
 use transport::Address;
 use vm::options::Subscription;
 
+use super::gaps::GapRecorder;
 use super::plan::Plan;
 use super::status::Subscriptions;
-use super::subject::{self, Ending, GapRecorder, Origin, Source};
+use super::subject::{self, Ending, Origin, Source};
 use crate::gateway::Gateway;
 
 pub(super) struct Subjects {

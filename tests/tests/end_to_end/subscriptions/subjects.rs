@@ -94,7 +94,7 @@ fn while_publishing(port: u16, faults: impl FnOnce(&dyn Fn(&Node))) -> u64 {
     published.into_inner()
 }
 
-fn await_report(node: &Node, words: &str) -> String {
+pub(super) fn await_report(node: &Node, words: &str) -> String {
     until(&format!("doctor to report `{words}`"), TIMEOUT, || {
         let doctor = troupe(&["doctor", "--url", &node.url()]).stdout;
         doctor.contains(words).then_some(doctor)

@@ -34,6 +34,16 @@ pub(super) struct Floor {
     created_ns: u64,
 }
 
+impl Floor {
+    /// Returns the time of this floor if the stream has lost what followed it, as the result of [`locate`] shows.
+    pub(super) fn lost_since_ns(self, located: StreamMark, stream: &StreamInfo) -> Option<u64> {
+        let is_recreated =
+            self.created_ns != stream.created_ns() && located == StreamMark::default();
+        let has_shrunk = located.sequence < self.mark.sequence;
+        (is_recreated || has_shrunk).then(|| self.mark.time_ns.max(self.created_ns))
+    }
+}
+
 /// Fences off all earlier readers, and returns their position.
 pub(super) async fn take_over(
     gateway: &Gateway,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use cluster::ProgramId;
 use cluster::record::StreamMark;
+use cluster::system::GapCause;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use serde_json::json;
@@ -87,6 +88,9 @@ impl Reader<'_> {
             Some(floor) => locate(&consumer, floor, &stream).await?,
             None => self.first_floor(&consumer).await?,
         };
+        if let Some(since_ns) = (position.floor).and_then(|it| it.lost_since_ns(floor, &stream)) {
+            self.report_loss(GapCause::Replaced, since_ns, 0);
+        }
         let delivery = Delivery {
             gateway,
             program: self.program,
@@ -188,15 +192,21 @@ impl Reader<'_> {
     }
 
     /// Reports the messages that the stream has deleted, unless an earlier reader has delivered them.
-    fn report_gap(&self, accepted: &BTreeSet<StreamMark>, gap: Range<u64>) {
+    fn report_gap(&self, accepted: &BTreeSet<StreamMark>, gap: Range<u64>, since_ns: u64) {
         if gap.is_empty() {
             return;
         }
         let delivered = accepted.iter().filter(|it| gap.contains(&it.sequence));
         let count = (gap.end - gap.start).saturating_sub(delivered.count() as u64);
         if count > 0 {
-            self.status.count_missed(count, gap.end);
+            self.report_loss(GapCause::Deleted, since_ns, count);
         }
+    }
+
+    /// The period ends now, because that starts the day for which it is listed.
+    fn report_loss(&self, cause: GapCause, since_ns: u64, count: u64) {
+        let now_ms = self.gateway.groups().clock().cluster_ms();
+        (self.status).report_gap(cause, since_ns / 1_000_000..now_ms, count);
     }
 
     /// Passes the messages of the stream to the queues of their shards, as far as the window allows. `read` is the number of the last
@@ -210,6 +220,7 @@ impl Reader<'_> {
         queues: &[mpsc::UnboundedSender<Routed>],
     ) -> Result<Infallible, StreamError> {
         let window = &delivery.window;
+        let mut read_ns = window.floor().0.time_ns.max(delivery.created_ns);
         loop {
             let messages = source.next(window.floor().0).await?;
             if messages.is_empty() {
@@ -217,8 +228,9 @@ impl Reader<'_> {
             }
             for StoredMessage { mark, .. } in &messages {
                 if let Some(previous) = read.replace(mark.sequence) {
-                    self.report_gap(&router.accepted, previous + 1..mark.sequence);
+                    self.report_gap(&router.accepted, previous + 1..mark.sequence, read_ns);
                 }
+                read_ns = mark.time_ns;
             }
             let router = Arc::clone(&router);
             let route_all = move || messages.into_iter().map(|it| router.route(it)).collect();

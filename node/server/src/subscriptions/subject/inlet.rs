@@ -10,6 +10,9 @@ use transport::{BusError, BusMessage, DropCounter, Subscription};
 use super::source::Source;
 
 const CHECK_EVERY: Duration = Duration::from_millis(100);
+/// A longer time between two checks means that the node has been paused. For the same time afterwards, the messages that it
+/// receives may be older than the pause.
+const PAUSE_MS: u64 = 1_000;
 
 /// Consecutive messages of the subject.
 #[derive(Default)]
@@ -41,6 +44,8 @@ struct Seen {
     /// Its value when a refusal began. The bus lists one for a while after messages arrive again.
     refused_ms: u64,
     checked_ms: u64,
+    /// Until this time, a message does not prove that the connection has survived a pause.
+    doubted_until_ms: u64,
 }
 
 impl Inlet {
@@ -57,6 +62,7 @@ impl Inlet {
                 received_ms: since_ms,
                 refused_ms: since_ms,
                 checked_ms: since_ms,
+                doubted_until_ms: 0,
             }),
         };
         let inlet = Inlet {
@@ -86,7 +92,7 @@ impl Inlet {
         let since_ms = if has_waited { now_ms } else { self.since_ms };
         // A gap before these messages starts at the previous ones.
         watch.check();
-        watch.seen.lock().received_ms = since_ms;
+        watch.note_arrival(since_ms);
         if has_waited || messages.len() < limit {
             self.since_ms = now_ms;
         }
@@ -103,10 +109,20 @@ impl Inlet {
 }
 
 impl LossWatch<'_> {
+    fn note_arrival(&self, since_ms: u64) {
+        let mut seen = self.seen.lock();
+        if since_ms > seen.doubted_until_ms {
+            seen.received_ms = since_ms;
+        }
+    }
+
     pub(super) fn check(&self) {
         let (source, mut seen) = (self.source, self.seen.lock());
         let now_ms = source.now_ms();
         let (drops, interruptions) = (self.drops.get(), source.gateway.bus().interruptions());
+        if now_ms > seen.checked_ms + PAUSE_MS {
+            seen.doubted_until_ms = now_ms + PAUSE_MS;
+        }
         if drops > seen.drops {
             source.report(GapCause::Overflow, seen.checked_ms, drops - seen.drops);
         }

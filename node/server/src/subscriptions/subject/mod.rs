@@ -1,10 +1,9 @@
 //! Consumes a plain NATS subject for a worker: in order, at most once, and with a record of every gap.
 //!
 //! One node reads the subject (`reader`), whichever nodes lead. The others stand by. A reader that stops hands over to one of
-//! them (`handover`). If it disappears instead, the leader of the worker's home shard takes over, and records the gap (`gaps`).
+//! them (`handover`). If it disappears instead, the leader of the worker's home shard takes over, and records the gap.
 
 mod delivery;
-mod gaps;
 mod handover;
 mod inlet;
 mod overlap;
@@ -20,8 +19,6 @@ use transport::{Address, BusError, Headers, SubscribeOptions};
 
 use super::feed::RETRY_DELAY;
 use crate::gateway::Gateway;
-pub(super) use gaps::GapRecorder;
-pub(crate) use gaps::{gap_problems, recent_gaps};
 use reader::Reader;
 pub(super) use source::{Ending, Source};
 use source::{Role, SubjectError};

@@ -7,8 +7,8 @@ use transport::{
     Address, BusError, NodeId, Pattern, ShardId, Subject, SubscribeOptions, Subscription,
 };
 
-use super::gaps::GapRecorder;
 use crate::gateway::{Gateway, GatewayError};
+use crate::subscriptions::gaps::GapRecorder;
 use crate::subscriptions::status::Subscriptions;
 
 /// Why a node cannot begin or continue to read.

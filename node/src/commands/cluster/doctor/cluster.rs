@@ -171,8 +171,8 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
         ),
         "gap" => (
             "subscription",
-            "publish those messages again if you can; a subject keeps none, so subscribe to a stream \
-             (`jetstream:NAME`) if each one matters",
+            "publish those messages again if you can; a subject keeps none, so if each one matters, subscribe to \
+             a stream (`jetstream:NAME`) with file storage and enough retention",
         ),
         "recovery" => (
             "recovery",

@@ -84,13 +84,8 @@ fn of_subscriptions(gateway: &Gateway, subscriptions: &Subscriptions) -> Vec<Pro
     let others = refused
         .iter()
         .map(|pattern| format!("the NATS server rejects its subscription to `{pattern}`"));
-    let missed = subscriptions.recently_missed().into_iter();
-    let missed = missed.map(|(worker, count)| {
-        format!("{worker} has missed {count} messages, which its stream had deleted before they were read")
-    });
     workers
         .chain(others)
-        .chain(missed)
         .map(|text| Problem::error("subscription", text))
         .chain(gap_problems(gateway))
         .collect()

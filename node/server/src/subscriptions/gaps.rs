@@ -1,4 +1,4 @@
-//! Records the gaps in subjects in the system group, and describes the recent ones to the operator.
+//! Records the gaps in subjects and streams in the system group, and describes the recent ones to the operator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const LISTED_MAX: usize = 10;
 
 /// This node's latest gap of each worker and cause.
 #[derive(Default)]
-pub(in crate::subscriptions) struct GapRecorder {
+pub(super) struct GapRecorder {
     latest: Mutex<BTreeMap<(Address, GapCause), Latest>>,
     changed: Notify,
 }
@@ -56,7 +56,7 @@ impl GapRecorder {
     }
 
     /// Makes one attempt to record each new gap.
-    pub(in crate::subscriptions) async fn record(&self, gateway: &Gateway) {
+    pub(super) async fn record(&self, gateway: &Gateway) {
         for gap in self.unrecorded() {
             let outcome = gateway.propose_system(SystemCommand::RecordGap(gap.clone()));
             if let Ok(SystemOutcome::Done { .. }) = outcome.await {
@@ -67,10 +67,7 @@ impl GapRecorder {
         }
     }
 
-    pub(in crate::subscriptions) async fn run(
-        &self,
-        gateway: &Gateway,
-    ) -> std::convert::Infallible {
+    pub(super) async fn run(&self, gateway: &Gateway) -> std::convert::Infallible {
         loop {
             if self.unrecorded().is_empty() {
                 self.changed.notified().await;
@@ -94,7 +91,8 @@ pub(crate) fn gap_problems(gateway: &Gateway) -> Vec<Problem> {
     if !gateway.groups().leads_system() {
         return Vec::new();
     }
-    let gaps = recent_gaps(gateway);
+    let mut gaps = recent_gaps(gateway);
+    gaps.sort_by_key(|it| it.lost == 0);
     let listed = gaps.iter().take(LISTED_MAX).map(|gap| Problem {
         is_warning: gap.lost == 0 || gap.cause == GapCause::Removed,
         ..Problem::error("gap", describe(gap))
@@ -102,7 +100,7 @@ pub(crate) fn gap_problems(gateway: &Gateway) -> Vec<Problem> {
     let others = gaps.get(LISTED_MAX..).unwrap_or_default();
     let others = (!others.is_empty()).then(|| {
         let text = format!(
-            "subjects had {} earlier gaps within a day; the nodes' logs list them",
+            "subscriptions had {} other gaps within a day; the nodes' logs list them",
             others.len()
         );
         Problem::warning("gap", text)
@@ -124,6 +122,8 @@ fn describe(gap: &SubjectGap) -> String {
         GapCause::Overflow => "they arrived faster than the cluster accepted them",
         GapCause::Removed => "the subscription was removed while they waited",
         GapCause::Invalid => "they were too large or not UTF-8",
+        GapCause::Deleted => "the stream had deleted them before they were read",
+        GapCause::Replaced => "the stream was recreated, or has lost its latest messages",
     };
     format!(
         "{} {loss} of `{}` between {} and {}: {cause}",
