@@ -53,6 +53,22 @@ pub fn serve_subscriptions(
     })
 }
 
+/// Waits for the readers of the subjects that were added since `before`, so that a client can publish once its deploy has returned.
+pub(crate) async fn await_new_readers(
+    gateway: &Gateway,
+    egress: &EgressPolicy,
+    before: &SystemState,
+) {
+    let state = gateway.system();
+    let (earlier, current) = (plans(before, egress), plans(&state, egress));
+    let added = current.iter().filter(|(name, plan)| {
+        let earlier = earlier.get(*name).and_then(Plan::shared_subject);
+        plan.shared_subject().is_some() && earlier.is_none() && !state.is_paused()
+    });
+    futures::future::join_all(added.map(|(name, _)| subject::await_first_reader(gateway, name)))
+        .await;
+}
+
 async fn follow(
     gateway: &Arc<Gateway>,
     egress: &EgressPolicy,

@@ -105,7 +105,7 @@ fn await_report(node: &Node, words: &str) -> String {
 fn a_subject_loses_nothing_through_transfers_a_split_a_deploy_and_a_rolling_restart() {
     let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[("tally.js", TALLY)]);
-    reader(&cluster);
+    // The first number directly follows the deploy.
     let last = while_publishing(cluster.bus().port(), |await_more| {
         let http = cluster.nodes[0].http();
         for to in ["node-2", "node-3", "node-1"] {

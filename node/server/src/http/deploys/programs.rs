@@ -18,6 +18,7 @@ use crate::http::Context;
 use crate::http::authorization::Caller;
 use crate::http::request::{Body, PathParameters, ScriptsBody, WaitName, delivery};
 use crate::stored::{old_clients, workers};
+use crate::subscriptions::await_new_readers;
 
 /// `POST /v1/programs`: compiles and deploys the files. If one does not compile, none is deployed.
 pub(in crate::http) async fn deploy(
@@ -57,7 +58,9 @@ async fn run(context: Context, request: Request) -> Result<DeployResponse, Gatew
     let gateway = context.gateway()?;
     let deployment = context.deployment()?;
     let namespace = &request.namespace;
+    let before = gateway.system();
     let deploy = deployment.apply(&request).await?;
+    await_new_readers(gateway, &context.egress, &before).await;
     let mut moving = Vec::new();
     for (name, program, instances) in &deploy.postponed {
         let job = context

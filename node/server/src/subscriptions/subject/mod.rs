@@ -16,9 +16,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::Instant;
-use transport::{BusError, Headers, SubscribeOptions};
+use transport::{Address, BusError, Headers, SubscribeOptions};
 
 use super::feed::RETRY_DELAY;
+use crate::gateway::Gateway;
 pub(super) use gaps::GapRecorder;
 pub(crate) use gaps::{gap_problems, recent_gaps};
 use reader::Reader;
@@ -29,7 +30,7 @@ use source::{Role, SubjectError};
 const PING_EVERY: Duration = Duration::from_millis(100);
 /// How long a connected reader may stay silent. Replacing it loses its queue, so a busy one gets time.
 const PING_DEADLINE: Duration = Duration::from_secs(3);
-/// A first reader that begins this soon after the deploy is part of it.
+/// A first reader that begins this soon is part of the deploy, which waits for it.
 const DEPLOY_WINDOW: Duration = Duration::from_secs(2);
 
 /// Since when a subscription exists.
@@ -49,6 +50,29 @@ impl Origin {
             Origin::Earlier { installed_ms } => Some(installed_ms),
         }
     }
+}
+
+/// Waits until the reader of a new subscription responds, or else will report a gap.
+pub(super) async fn await_first_reader(gateway: &Gateway, name: &Address) {
+    let Ok(home) = gateway.shard_of(name) else {
+        return;
+    };
+    let reader = Role::Reader.address(gateway, home, name);
+    let ping = || {
+        (gateway.bus()).request(
+            reader.clone(),
+            Headers::default(),
+            Bytes::new(),
+            PING_DEADLINE,
+        )
+    };
+    let response = async {
+        while ping().await.is_err() {
+            tokio::time::sleep(PING_EVERY / 4).await;
+        }
+    };
+    // The reader's node may learn of the deploy later than this one.
+    let _ = tokio::time::timeout(2 * DEPLOY_WINDOW, response).await;
 }
 
 /// Reads the subject or stands by, until `ending` is set.

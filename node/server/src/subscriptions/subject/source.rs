@@ -47,6 +47,20 @@ pub(super) enum Role {
     Successor(NodeId),
 }
 
+impl Role {
+    pub(super) fn address(self, gateway: &Gateway, home: ShardId, name: &Address) -> Subject {
+        let role = match self {
+            Role::Reader => "current".to_owned(),
+            Role::Standby => "standby".to_owned(),
+            Role::Successor(node) => node.0.to_string(),
+        };
+        gateway
+            .groups()
+            .subjects()
+            .subject_reader(home, name, &role)
+    }
+}
+
 pub(in crate::subscriptions) struct Source {
     pub(in crate::subscriptions) gateway: Arc<Gateway>,
     pub(in crate::subscriptions) statuses: Arc<Subscriptions>,
@@ -67,13 +81,7 @@ impl Source {
     }
 
     pub(super) fn address(&self, role: Role) -> Subject {
-        let role = match role {
-            Role::Reader => "current".to_owned(),
-            Role::Standby => "standby".to_owned(),
-            Role::Successor(node) => node.0.to_string(),
-        };
-        let subjects = self.gateway.groups().subjects();
-        subjects.subject_reader(self.home, &self.name, &role)
+        role.address(&self.gateway, self.home, &self.name)
     }
 
     pub(super) async fn listen(
