@@ -59,7 +59,11 @@ pub struct NodeTime {
     /// The latest timestamp in any local group.
     latest_ms: AtomicU64,
     bounds: Mutex<Option<Bounds>>,
-    downtime: Mutex<Option<downtime::Downtime>>,
+    /// The wall clock when the node began to start, in Unix milliseconds.
+    started_ms: AtomicU64,
+    /// The latest timestamp in any local group from before `started_ms`.
+    inherited_ms: AtomicU64,
+    downtimes: Mutex<Vec<downtime::Downtime>>,
     states: OnceLock<watch::Receiver<Arc<SystemState>>>,
     /// Whether the local clock is skewed beyond the limit.
     is_wrong: AtomicBool,
@@ -93,7 +97,9 @@ impl NodeTime {
             silent_after: silent_after.as_nanos() as Nanos,
             peers: Mutex::default(),
             bounds: Mutex::default(),
-            downtime: Mutex::default(),
+            started_ms: AtomicU64::new(0),
+            inherited_ms: AtomicU64::new(0),
+            downtimes: Mutex::default(),
             states: OnceLock::new(),
             is_wrong: AtomicBool::new(false),
             test_clock: OnceLock::new(),
@@ -109,13 +115,18 @@ impl NodeTime {
         if !steady.is_settled() {
             *steady = SteadyClock::new(machine - step);
         }
+        drop(steady);
+        let started_ms = self.wall() / 1_000_000;
+        self.started_ms.store(started_ms, Ordering::Relaxed);
     }
 
-    /// Describes a recent, long downtime of the whole cluster, which a wrong clock can have feigned.
-    pub(crate) fn followed_downtime(&self) -> Option<String> {
-        let downtime = (*self.downtime.lock())?;
-        let is_own = self.steady.lock().has_settled_by_itself();
-        downtime.problem(self.cluster_ms()).filter(|_| is_own)
+    /// Describes the recent, long downtimes of the whole cluster, which a wrong clock can have feigned.
+    pub(crate) fn followed_downtimes(&self) -> Vec<String> {
+        let downtimes = self.downtimes.lock().clone();
+        let recent = downtimes
+            .iter()
+            .filter(|it| it.is_recent(self.cluster_ms()));
+        recent.map(|it| it.describe()).collect()
     }
 
     /// Sets the source of the member list and the settings.
@@ -379,6 +390,9 @@ impl ShardTime {
             clock.advance_to(time_ms);
         } else {
             self.node.latest_ms.fetch_max(time_ms, Ordering::Relaxed);
+            if time_ms < self.node.started_ms.load(Ordering::Relaxed) {
+                self.node.inherited_ms.fetch_max(time_ms, Ordering::Relaxed);
+            }
         }
         let time = time_ms.saturating_mul(1_000_000);
         let mut base = self.base.lock();

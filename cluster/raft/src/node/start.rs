@@ -65,13 +65,17 @@ pub(super) async fn start(
         Arc::clone(&ports.identity_disk),
         prepared.ignored_step,
     ));
-    running.tasks.spawn(downtime::keep(
-        Arc::clone(router.board.time()),
-        Arc::clone(&ports.identity_disk),
-        prepared.last_run,
-    ));
     match serve(&config, ports, &parts, &mut running.tasks).await {
-        Ok(()) => Ok((parts, running)),
+        Ok(()) => {
+            let (time, disk) = (
+                Arc::clone(router.board.time()),
+                Arc::clone(&ports.identity_disk),
+            );
+            running
+                .tasks
+                .spawn(downtime::keep(time, disk, prepared.last_run));
+            Ok((parts, running))
+        }
         // Close everything, or another start in this process could not open the stores.
         Err(error) => {
             running.close(&parts.router).await;

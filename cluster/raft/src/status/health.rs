@@ -32,8 +32,8 @@ impl Overview {
                 .problem()
                 .map(|text| Problem::error("clock", text)),
         );
-        let downtime = self.time.followed_downtime();
-        problems.extend(downtime.map(|text| Problem::warning("downtime", text)));
+        let downtimes = self.time.followed_downtimes().into_iter();
+        problems.extend(downtimes.map(|text| Problem::warning("downtime", text)));
         problems.extend(groups.iter().filter_map(|id| self.repairs.problem(*id)));
         let shards = self.router.locals().into_iter();
         let shards = shards.map(|local| local.group.clone());

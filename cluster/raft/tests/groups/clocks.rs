@@ -317,11 +317,35 @@ fn downtimes(nodes: &[Groups]) -> Vec<String> {
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_starts_by_itself_after_a_month_and_reports_the_downtime() {
-    let (_clocks, machines) = stopped_for(31).await;
+    let (_clocks, mut machines) = stopped_for(31).await;
     let nodes = start_with(&machines, |label| quick(label, Discovery::Expect(3))).await;
     let worker = &workers()[0];
     eventually("the overdue timer fires", || fired(&nodes[0], worker)).await;
     assert!(downtimes(&nodes)[0].contains("31 days ahead"));
+
+    // A later timer shows that the nodes have had time to store their start.
+    fires_in_time(&nodes[0], 102, &beside(worker, 1), 1_000).await;
+    for (machine, node) in machines.iter_mut().zip(nodes) {
+        machine.crash(node, 1);
+        machine.reconnect();
+    }
+    let nodes = start_with(&machines, |label| quick(label, Discovery::Expect(3))).await;
+    await_downtime(&nodes, "31 days ahead").await;
+}
+
+async fn await_downtime(nodes: &[Groups], words: &str) {
+    let is_reported = || async { downtimes(nodes).iter().any(|it| it.contains(words)) };
+    eventually("the downtime is reported", is_reported).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_do_not_know_their_last_run_start_after_a_year_and_report_it() {
+    let (_clocks, machines) = stopped_for(365).await;
+    for machine in &machines {
+        machine.lose_identity_file("running");
+    }
+    let nodes = start_with(&machines, |label| quick(label, Discovery::Expect(3))).await;
+    await_downtime(&nodes, "365 days ahead").await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -113,6 +113,11 @@ impl Machine {
         }
     }
 
+    /// Removes a file from the identity directory of a stopped node.
+    pub fn lose_identity_file(&self, name: &str) {
+        cluster_raft::ports::disk::Disk::remove(&self.identity, name).unwrap();
+    }
+
     /// Returns the ports for restoring a backup onto this machine.
     pub fn restore_ports(&self) -> RestorePorts {
         RestorePorts {
