@@ -120,7 +120,9 @@ impl HeartbeatBoard {
                 state.seeking.insert(message.node, Received { message, at });
             }
             Heartbeat::Report(message) if message.node != self.local => {
-                state.seeking.remove(&message.node);
+                let was_seeking = state.seeking.remove(&message.node).is_some();
+                // A node that is first seen while it starts has held no request. Any other may have been silent until now.
+                let was_serving = message.serving && !was_seeking;
                 state.health.remove(&message.node);
                 state
                     .health
@@ -130,7 +132,7 @@ impl HeartbeatBoard {
                 let is_interrupted = |earlier: Received<Report>| {
                     earlier.message.process != process || at - earlier.at >= self.silent_after
                 };
-                if earlier.is_none_or(is_interrupted) {
+                if earlier.map_or(was_serving, is_interrupted) {
                     state.comeback = Some(at);
                 }
             }

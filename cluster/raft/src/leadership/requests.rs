@@ -8,6 +8,7 @@ mod absences;
 mod admission;
 mod bus;
 mod clearance;
+mod hosted;
 mod http;
 mod listen;
 mod pace;
@@ -16,7 +17,7 @@ mod publication;
 mod relay;
 mod replies;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,8 +50,7 @@ struct PendingRequests {
     listens: watch::Sender<bool>,
     pauses: pauses::Pauses,
     absences: absences::Absences,
-    /// The services for which a host has reported or a node has announced one, so that their requests pass through nodes.
-    hosted: Mutex<BTreeSet<Address>>,
+    hosted: hosted::Hosted,
     waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>>,
 }
 
@@ -71,7 +71,7 @@ impl Requests {
             listens: watch::Sender::new(false),
             pauses: pauses::Pauses::default(),
             absences: absences::Absences::default(),
-            hosted: Mutex::default(),
+            hosted: hosted::Hosted::default(),
             waiting: Mutex::default(),
         });
         tasks.spawn(listen::run(Arc::clone(parts), Arc::clone(&pending)));
@@ -130,16 +130,12 @@ impl Requests {
 
     /// Ends the wait for a response to a request, because a service host has committed one itself.
     pub(super) fn end_attempt(&self, service: Address, request: MessageId, error: Option<String>) {
-        self.pending.hosted().insert(service);
+        self.pending.hosted.note(service);
         self.pending.notify(request, Notification::Reported(error));
     }
 }
 
 impl PendingRequests {
-    fn hosted(&self) -> MutexGuard<'_, BTreeSet<Address>> {
-        self.hosted.lock()
-    }
-
     fn lock(&self) -> MutexGuard<'_, BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>> {
         self.waiting.lock()
     }

@@ -16,6 +16,7 @@ use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
 use cluster_raft::state_machine::events::ShardEvent;
 use futures::future::BoxFuture;
+use transport::headers::{HOSTING, LEAVING};
 use transport::span::{Span, SpanSink};
 use transport::{Address, Bus, Headers, HopKind, Namespace, NodeId, Pattern, SubscribeOptions};
 use transport_memory::MemoryNetwork;
@@ -118,8 +119,14 @@ async fn an_external_service_is_retried_until_it_replies() {
     .await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_request_to_a_host_is_repeated_after_a_brief_silence_of_a_node() {
+/// What happens while a request to a service is unanswered.
+enum Incident {
+    BriefSilence,
+    Join,
+}
+
+/// Sends the leader `notices` about a host, and after `pause` a request. Returns whether it is repeated before its timeout.
+async fn is_repeated(notices: &[&'static str], pause: Duration, incident: Incident) -> bool {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
     let nodes = start_all(&machines, SHARDS).await;
@@ -131,28 +138,50 @@ async fn a_request_to_a_host_is_repeated_after_a_brief_silence_of_a_node() {
     let subject = subjects.service(&to);
     let calls = outside.subscribe(subject.pattern(), SubscribeOptions::default());
     let mut calls = calls.await.unwrap();
-    submit(
-        &nodes[leader],
-        1,
-        &to,
-        Body::from_data(vm::Data::text("hello")),
-    )
-    .await;
+    for name in notices {
+        let mut notice = Headers::new();
+        notice.set(*name, subject.to_string()).unwrap();
+        let sent = outside.publish(subjects.answer(shard, "notice"), notice, Bytes::new());
+        sent.await.unwrap();
+    }
+    tokio::time::sleep(pause).await;
+    let body = Body::from_data(vm::Data::text("hello"));
+    submit(&nodes[leader], 1, &to, body).await;
     calls.receive().await.unwrap();
 
-    // No host has reported to this leader, and the silence is over before it first checks the request.
-    let mut notice = Headers::new();
-    notice
-        .set(transport::headers::HOSTING, subject.to_string())
-        .unwrap();
-    let announced = outside.publish(subjects.answer(shard, "hosting"), notice, Bytes::new());
-    announced.await.unwrap();
-    let follower = &machines[(leader + 1) % 3];
-    follower.disconnect();
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    follower.reconnect();
-    let repeated = tokio::time::timeout(Duration::from_secs(5), calls.receive()).await;
-    assert!(repeated.is_ok(), "the request waits for its timeout");
+    let newcomer = Machine::new(&network, 4);
+    let _joined = match incident {
+        // It is over before the leader first checks the request.
+        Incident::BriefSilence => {
+            let follower = &machines[(leader + 1) % 3];
+            follower.disconnect();
+            tokio::time::sleep(Duration::from_secs(3)).await;
+            follower.reconnect();
+            None
+        }
+        Incident::Join => {
+            let joined = newcomer.start(config(4, Discovery::Expect(3), SHARDS));
+            Some(joined.await.unwrap())
+        }
+    };
+    let repeated = tokio::time::timeout(Duration::from_secs(6), calls.receive());
+    repeated.await.is_ok()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_to_a_host_is_repeated_after_a_brief_silence_of_a_node() {
+    assert!(is_repeated(&[HOSTING], Duration::ZERO, Incident::BriefSilence).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_to_a_host_is_not_repeated_because_a_node_joins() {
+    assert!(!is_repeated(&[HOSTING], Duration::ZERO, Incident::Join).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_is_not_repeated_for_a_host_that_has_gone() {
+    assert!(!is_repeated(&[HOSTING, LEAVING], Duration::ZERO, Incident::BriefSilence).await);
+    assert!(!is_repeated(&[HOSTING], Duration::from_secs(6), Incident::BriefSilence).await);
 }
 
 /// An HTTP client that records its requests and responds with `created`.

@@ -297,7 +297,7 @@ async fn wait_for_response(
             result => return result,
         }
         if losses < LOSSES_MAX
-            && pending.hosted().contains(&request.service)
+            && pending.hosted.has_had_host(&request.service, published)
             && parts.router.board.has_lost_node(published)
         {
             return WaitResult::NodeLost;

@@ -86,6 +86,9 @@ async fn take_notice(parts: &DriverParts, pending: &PendingRequests, message: &B
     let endpoint = &parts.router.endpoint;
     if let Some(subject) = message.headers.get(transport::headers::LEAVING) {
         pending.pauses.start(subject);
+        if let Ok(Route::Service(service)) = endpoint.subjects.parse(subject) {
+            pending.hosted.forget(&service);
+        }
         // Without a confirmation, the node unsubscribes after a timeout.
         let bus = &endpoint.buses.traffic;
         let _ = bus.respond(message, Headers::new(), Bytes::new()).await;
@@ -93,7 +96,7 @@ async fn take_notice(parts: &DriverParts, pending: &PendingRequests, message: &B
     }
     let hosting = message.headers.get(transport::headers::HOSTING);
     if let Some(Ok(Route::Service(service))) = hosting.map(|it| endpoint.subjects.parse(it)) {
-        pending.hosted().insert(service);
+        pending.hosted.note(service);
     }
     hosting.is_some()
 }
