@@ -25,9 +25,11 @@ pub enum GapCause {
     Removed,
     /// No worker can accept the messages.
     Invalid,
+    /// The reader had received messages that it could not commit before its node stopped, or its subject changed.
+    Ended,
 }
 
-/// A period in which a worker may have lost messages. The worker, the cause and the start identify it.
+/// A period in which a worker may have lost messages. The worker, the subject, the cause and the start identify it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SubjectGap {
     /// The worker, without a key.
@@ -46,7 +48,10 @@ pub struct SubjectGap {
 
 impl SubjectGap {
     fn is_same(&self, other: &SubjectGap) -> bool {
-        self.worker == other.worker && self.cause == other.cause && self.from_ms == other.from_ms
+        self.worker == other.worker
+            && self.subject == other.subject
+            && self.cause == other.cause
+            && self.from_ms == other.from_ms
     }
 }
 
@@ -104,6 +109,15 @@ mod tests {
             to_ms: from_ms + lost,
             lost,
         }
+    }
+
+    #[test]
+    fn the_gap_of_another_subject_replaces_none() {
+        let mut gaps = vec![gap("Tally", 7, 1)];
+        let mut other = gap("Tally", 7, 1);
+        other.subject = "others".to_owned();
+        insert(&mut gaps, other.clone());
+        assert_eq!(gaps, [gap("Tally", 7, 1), other]);
     }
 
     #[test]
