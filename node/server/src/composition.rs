@@ -20,6 +20,7 @@ use cluster_raft::ports::{SystemClock, SystemEntropy};
 use cluster_raft::rpc::Buses;
 use cluster_raft::state_machine::apply_threads::ThreadPool;
 use cluster_raft::state_machine::body_pools::BodyPools;
+use cluster_raft::status::ProblemSource;
 use cluster_raft::types::NodeInfo;
 use cluster_raft::{Config as GroupsConfig, Groups, Ports};
 use cluster_store::{DiskSettings, DiskStores};
@@ -45,7 +46,7 @@ use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
 use crate::program_cache::ProgramCache;
 use crate::restore;
-use crate::subscriptions::serve_subscriptions;
+use crate::subscriptions::{ReaderTiming, serve_subscriptions};
 use crate::telemetry::{self, ConsoleExport, OtlpSink};
 use crate::test_clock::StoredClock;
 
@@ -102,7 +103,8 @@ impl Node {
         let (served, startup) = (Arc::clone(&context.components), context.startup.clone());
         let (egress, is_held) = (Arc::clone(&context.egress), context.is_held.clone());
         let problems = context.problem_source(&config.data.join("state"));
-        let statuses = Arc::clone(&context.subscriptions);
+        let (statuses, timing) = (Arc::clone(&context.subscriptions), reader_timing(config));
+        let left = leaving.subscribe();
         let backups = context.backups.clone();
         let test_clock = context.test_clock.as_ref().map(|it| Arc::clone(&it.clock));
         let bodies = context.bodies.clone();
@@ -117,9 +119,7 @@ impl Node {
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
         let groups = Groups::start(settings, ports).await?;
         identify(&groups, &config.name, sink.as_deref(), console.as_deref());
-        let policy = Arc::clone(&egress);
-        let all_problems = move || [problems(), policy.refused.problems()].concat();
-        groups.set_problem_source(Box::new(all_problems));
+        groups.set_problem_source(with_refusals(problems, Arc::clone(&egress)));
         follow_cluster(access.as_deref(), &groups);
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
@@ -143,7 +143,7 @@ impl Node {
                 run_backups(backups, &gateway),
                 crate::gateway::watch_deadlocks(&gateway),
             ],
-            subscriptions: serve_subscriptions(&gateway, &egress, statuses, leaving.subscribe()),
+            subscriptions: serve_subscriptions(&gateway, &egress, statuses, timing, left),
             components,
             egress,
             http,
@@ -168,11 +168,15 @@ impl Node {
     pub async fn stop(mut self) {
         self.leaving.send_replace(true);
         // The last messages of a subject need this node's groups. After a timeout, the next reader reports the gap.
-        let _ = tokio::time::timeout(LEAVE_DEADLINE, &mut self.subscriptions).await;
+        let started = tokio::time::Instant::now();
+        let deadline = readers_deadline(self.shutdown_grace);
+        let _ = tokio::time::timeout(deadline, &mut self.subscriptions).await;
         self.subscriptions.abort();
+        let borrowed = started.elapsed().saturating_sub(LEAVE_DEADLINE);
+        let grace = self.shutdown_grace.saturating_sub(borrowed);
         self.tasks.iter().for_each(JoinHandle::abort);
-        let stopping = self.groups.shutdown_within(self.shutdown_grace);
-        let stopped = tokio::time::timeout(LEAVE_DEADLINE + self.shutdown_grace, stopping).await;
+        let stopping = self.groups.shutdown_within(grace);
+        let stopped = tokio::time::timeout(LEAVE_DEADLINE + grace, stopping).await;
         self.server.stop().await;
         match stopped {
             Ok(stopped) => stopped.finish_requests().await,
@@ -387,6 +391,25 @@ fn client(
     OutgoingClient::new(Arc::clone(egress), public_url)
         .with_response_pool(bodies.responses.clone())
         .with_trusting_port(is_trusting.then_some(http.port()))
+}
+
+/// Adds the outgoing requests that `policy` has refused to the node's problems.
+fn with_refusals(problems: ProblemSource, policy: Arc<EgressPolicy>) -> ProblemSource {
+    Box::new(move || [problems(), policy.refused.problems()].concat())
+}
+
+/// Returns how long a stop waits for the readers of subjects. They may borrow half of the grace, so that the whole stop takes no
+/// longer, and requests keep the other half.
+fn readers_deadline(shutdown_grace: Duration) -> Duration {
+    LEAVE_DEADLINE + shutdown_grace / 2
+}
+
+fn reader_timing(config: &Config) -> ReaderTiming {
+    let shutdown_grace = Duration::from_secs(config.shutdown_grace_seconds.into());
+    ReaderTiming {
+        round_trip: Duration::from_millis(config.round_trip_ms),
+        stop_deadline: readers_deadline(shutdown_grace),
+    }
 }
 
 fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConfig> {

@@ -25,6 +25,7 @@ use plan::{Plan, plans};
 use status::Registration;
 pub use status::{FailingSubscription, Subscriptions};
 use subject::GapRecorder;
+pub use subject::ReaderTiming;
 pub(crate) use subject::{gap_problems, recent_gaps};
 use subjects::Subjects;
 
@@ -37,12 +38,13 @@ pub fn serve_subscriptions(
     gateway: &Arc<Gateway>,
     egress: &Arc<EgressPolicy>,
     statuses: Arc<Subscriptions>,
+    timing: ReaderTiming,
     mut leaving: watch::Receiver<bool>,
 ) -> JoinHandle<()> {
     let (gateway, egress) = (Arc::clone(gateway), Arc::clone(egress));
     tokio::spawn(async move {
         let gaps = Arc::new(GapRecorder::default());
-        let mut subjects = Subjects::new(&gateway, &statuses, &gaps);
+        let mut subjects = Subjects::new(&gateway, &statuses, &gaps, timing);
         tokio::select! {
             never = follow(&gateway, &egress, &statuses, &mut subjects) => match never {},
             never = gaps.run(&gateway) => match never {},

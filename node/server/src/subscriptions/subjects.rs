@@ -12,13 +12,14 @@ use vm::options::Subscription;
 
 use super::plan::Plan;
 use super::status::Subscriptions;
-use super::subject::{self, Ending, GapRecorder, Origin, Source};
+use super::subject::{self, Ending, GapRecorder, Origin, ReaderTiming, Source};
 use crate::gateway::Gateway;
 
 pub(super) struct Subjects {
     gateway: Arc<Gateway>,
     statuses: Arc<Subscriptions>,
     gaps: Arc<GapRecorder>,
+    timing: ReaderTiming,
     served: BTreeMap<Address, Served>,
     tasks: JoinSet<()>,
 }
@@ -33,11 +34,13 @@ impl Subjects {
         gateway: &Arc<Gateway>,
         statuses: &Arc<Subscriptions>,
         gaps: &Arc<GapRecorder>,
+        timing: ReaderTiming,
     ) -> Self {
         Subjects {
             gateway: Arc::clone(gateway),
             statuses: Arc::clone(statuses),
             gaps: Arc::clone(gaps),
+            timing,
             served: BTreeMap::new(),
             tasks: JoinSet::new(),
         }
@@ -102,6 +105,7 @@ impl Subjects {
             name: name.clone(),
             home,
             subject: subject.to_owned(),
+            timing: self.timing,
         };
         let (ending, ended) = watch::channel(None);
         let subject = subject.to_owned();

@@ -1,5 +1,6 @@
 //! Tests `subscribe` on a plain subject under faults: it loses no message while a reader survives, and reports each gap.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -206,29 +207,89 @@ fn each_kind_of_gap_is_reported_and_outlasts_a_restart() {
     );
 }
 
+/// Writes a configuration of NATS that rejects subscriptions to `subject`, and returns the options that use it.
+fn deny(file: &Path, subject: &str) -> Options {
+    let user = format!(
+        "{{ user: all, password: all, permissions: {{ subscribe: {{ deny: {subject} }} }} }}"
+    );
+    let text = format!("no_auth_user: all\nauthorization {{ users: [{user}] }}");
+    std::fs::write(file, text).unwrap();
+    Options {
+        bus: vec!["-c".to_owned(), file.display().to_string()],
+        ..Options::default()
+    }
+}
+
+/// Waits for the gap of a rejection to end later than `after`, and returns its end.
+fn await_rejection_gap(node: &Node, after: &str) -> String {
+    until("the gap of a rejection", TIMEOUT, || {
+        let doctor = troupe(&["doctor", "--url", &node.url()]).stdout;
+        let (before, _) = doctor.split_once(": the NATS server rejected the subscription")?;
+        let (_, end) = before.rsplit_once(' ')?;
+        (end > after).then(|| end.to_owned())
+    })
+}
+
 #[test]
 fn a_subscription_that_nats_had_rejected_leaves_a_gap() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("nats.conf");
-    let deny = |subject: &str| {
-        let user = format!(
-            "{{ user: all, password: all, permissions: {{ subscribe: {{ deny: {subject} }} }} }}"
-        );
-        std::fs::write(
-            &file,
-            format!("no_auth_user: all\nauthorization {{ users: [{user}] }}"),
-        )
-        .unwrap();
-    };
-    deny("numbers");
-    let options = Options {
-        bus: vec!["-c".to_owned(), file.display().to_string()],
-        ..Options::default()
-    };
-    let mut cluster = Cluster::start(1, &options);
+    let mut cluster = Cluster::start(1, &deny(&file, "numbers"));
     cluster.deploy(&[("tally.js", TALLY)]);
     await_report(cluster.any(), "receives nothing from `numbers`");
-    deny("others");
+    let end = await_rejection_gap(cluster.any(), "");
+    deny(&file, "others");
     cluster.bus().reload();
-    await_report(cluster.any(), "the NATS server rejected the subscription");
+    await_rejection_gap(cluster.any(), &end);
+}
+
+#[test]
+fn a_handover_keeps_the_gap_of_a_rejection_that_has_not_ended() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(3, &deny(&directory.path().join("nats.conf"), "numbers"));
+    cluster.deploy(&[("tally.js", TALLY)]);
+    let end = await_rejection_gap(cluster.any(), "");
+    let stopped = reader(&cluster);
+    cluster.nodes[stopped].stop();
+    let other = &cluster.nodes[(stopped + 1) % 3];
+    await_rejection_gap(other, &end);
+}
+
+#[test]
+fn a_gap_is_stored_before_the_next_message_is_delivered() {
+    let mut cluster = Cluster::start(1, &Options::default());
+    cluster.deploy(&[("tally.js", TALLY)]);
+    let mut client = NatsClient::connect(cluster.bus().port());
+    // The periodic recording pauses after this gap, so it cannot store the next one in time.
+    client.write_raw(b"PUB numbers 1\r\n\xff\r\n");
+    publish(&mut client, 1);
+    await_number(cluster.any(), 1);
+    cluster.deploy(&[("tally.js", &TALLY.replace("numbers", "others"))]);
+    until("a message of the new subject", TIMEOUT, || {
+        client.publish("others", None, r#"{ "type": "add", "args": [2] }"#);
+        tally(cluster.any()).filter(|it| it.last == 2)
+    });
+    assert!(has_metric(cluster.any(), "troupe_subscription_gaps 2"));
+}
+
+#[test]
+fn a_reader_that_stops_counts_the_backlog_that_it_cannot_commit_and_still_hands_over() {
+    const BURST: u64 = 30_000;
+    let options = Options {
+        settings: "shutdown_grace_seconds = 0\n".to_owned(),
+        ..Options::default()
+    };
+    let mut cluster = Cluster::start(3, &options);
+    let slow = "add(number) { for (let step = 0; step < 20000; step++) {}";
+    cluster.deploy(&[("tally.js", &TALLY.replace("add(number) {", slow))]);
+    let stopped = reader(&cluster);
+    let mut client = NatsClient::connect(cluster.bus().port());
+    (1..=BURST).for_each(|number| publish(&mut client, number));
+    cluster.nodes[stopped].stop();
+    publish(&mut client, BURST + 1);
+    let other = &cluster.nodes[(stopped + 1) % 3];
+    let Tally { skipped, late, .. } = await_number(other, BURST + 1);
+    assert!(skipped > 1 && late == 0);
+    await_report(other, &format!("has lost {skipped} messages"));
+    assert!(has_metric(other, "troupe_subscription_gaps 1"));
 }

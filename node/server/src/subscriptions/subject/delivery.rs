@@ -26,6 +26,10 @@ const BATCH_BYTES_MAX: usize = 256 << 10;
 const BACKOFF: Duration = Duration::from_millis(50);
 /// How long messages must have waited for the subscription to count as failing.
 const REPORT_AFTER: Duration = Duration::from_secs(10);
+/// How long a reader that ends waits for the next message to be accepted.
+const ENDING_PATIENCE: Duration = Duration::from_secs(5);
+/// How long it then waits to learn what became of its last batch.
+const RECOUNT_DEADLINE: Duration = Duration::from_secs(1);
 
 const NANOS_PER_MS: u64 = 1_000_000;
 
@@ -117,8 +121,49 @@ impl<'a> Delivery<'a> {
         self.offer().await.map(drop)
     }
 
+    /// Commits messages for as long as that advances, at most until `deadline`, and reports the others as lost for `cause`.
+    pub(super) async fn finish(
+        &mut self,
+        deadline: Instant,
+        cause: GapCause,
+    ) -> Result<(), SubjectError> {
+        let mut advanced_at = Instant::now();
+        while !self.pending.is_empty() {
+            let (before, until) = (self.floor, deadline.min(advanced_at + ENDING_PATIENCE));
+            let Ok(obstacle) = tokio::time::timeout_at(until, self.offer()).await else {
+                break;
+            };
+            if self.floor != before {
+                advanced_at = Instant::now();
+            }
+            if obstacle?.is_some() {
+                tokio::time::sleep(BACKOFF).await;
+            }
+            // An offer that fails without waiting never times out.
+            if Instant::now() >= deadline.min(advanced_at + ENDING_PATIENCE) {
+                break;
+            }
+        }
+        if !self.pending.is_empty() {
+            self.forget_accepted().await;
+            self.abandon(cause);
+        }
+        Ok(())
+    }
+
+    /// Removes the messages of a batch that was committed although its proposal was cancelled.
+    async fn forget_accepted(&mut self) {
+        let read = open(self.source, ReaderEpoch::default());
+        if let Ok(Ok(record)) = tokio::time::timeout(RECOUNT_DEADLINE, read).await
+            && record.epoch == self.epoch
+        {
+            let last = last_mark(&record);
+            self.pending.retain(|it| !last.covers(it.message.mark));
+        }
+    }
+
     /// Reports the messages that will never be committed.
-    pub(super) fn abandon(&mut self, cause: GapCause) {
+    fn abandon(&mut self, cause: GapCause) {
         if let Some(first) = self.pending.front() {
             let from_ms = time_ms(first.message.mark);
             self.source
@@ -180,6 +225,12 @@ impl<'a> Delivery<'a> {
 
     /// Proposes one batch, and returns the reason if the next message must wait.
     async fn offer(&mut self) -> Result<Option<String>, SubjectError> {
+        // After a crash, the next reader reports only the time since the last batch.
+        if !self.source.store_gaps().await {
+            return Ok(Some(
+                "the system group has not stored the gap before them".to_owned(),
+            ));
+        }
         let Source { gateway, name, .. } = self.source;
         let key = (name.namespace().clone(), name.name().to_owned());
         let Some(active) = gateway.system().names.get(&key).copied() else {

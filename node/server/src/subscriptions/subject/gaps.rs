@@ -19,52 +19,99 @@ const REPORTED_FOR_MS: u64 = 24 * 60 * 60 * 1000;
 /// The most gaps that are listed, because every status report carries them.
 const LISTED_MAX: usize = 10;
 
-/// This node's latest gap of each worker and cause.
+/// This node's latest gap of each worker, subject and cause.
 #[derive(Default)]
 pub(in crate::subscriptions) struct GapRecorder {
-    latest: Mutex<BTreeMap<(Address, GapCause), Latest>>,
+    latest: Mutex<BTreeMap<GapKey, Latest>>,
     changed: Notify,
+}
+
+type GapKey = (Address, String, GapCause);
+
+fn key(gap: &SubjectGap) -> GapKey {
+    (gap.worker.clone(), gap.subject.clone(), gap.cause)
 }
 
 struct Latest {
     gap: SubjectGap,
-    is_recorded: bool,
+    progress: Progress,
+}
+
+/// How much of a gap the system group has stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Nothing,
+    /// The gap has grown since.
+    Start,
+    All,
 }
 
 impl GapRecorder {
     pub(super) fn add(&self, mut gap: SubjectGap) {
         let mut all = self.latest.lock();
-        let key = (gap.worker.clone(), gap.cause);
-        let continues =
-            |it: &&Latest| !it.is_recorded || gap.from_ms <= it.gap.to_ms + MERGED_WITHIN_MS;
-        match all.get(&key).filter(continues) {
+        let continues = |it: &&Latest| {
+            it.progress != Progress::All || gap.from_ms <= it.gap.to_ms + MERGED_WITHIN_MS
+        };
+        let mut progress = Progress::Nothing;
+        match all.get(&key(&gap)).filter(continues) {
             Some(earlier) => {
+                if earlier.progress != Progress::Nothing && earlier.gap.from_ms <= gap.from_ms {
+                    progress = Progress::Start;
+                }
                 gap.from_ms = gap.from_ms.min(earlier.gap.from_ms);
                 gap.lost += earlier.gap.lost;
             }
             None => tracing::error!("{}", describe(&gap)),
         }
-        let is_recorded = false;
-        all.insert(key, Latest { gap, is_recorded });
+        all.insert(key(&gap), Latest { gap, progress });
         self.changed.notify_one();
     }
 
-    fn unrecorded(&self) -> Vec<SubjectGap> {
+    fn select(&self, is_wanted: impl Fn(&Latest) -> bool) -> Vec<SubjectGap> {
         let all = self.latest.lock();
-        let unrecorded = all.values().filter(|it| !it.is_recorded);
-        unrecorded.map(|it| it.gap.clone()).collect()
+        let wanted = all.values().filter(|it| is_wanted(it));
+        wanted.map(|it| it.gap.clone()).collect()
     }
 
-    /// Makes one attempt to record each new gap.
-    pub(in crate::subscriptions) async fn record(&self, gateway: &Gateway) {
-        for gap in self.unrecorded() {
+    fn unrecorded(&self) -> Vec<SubjectGap> {
+        self.select(|it| it.progress != Progress::All)
+    }
+
+    fn new_gaps(&self, worker: &Address) -> Vec<SubjectGap> {
+        self.select(|it| it.progress == Progress::Nothing && it.gap.worker == *worker)
+    }
+
+    fn note_stored(&self, gap: &SubjectGap) {
+        let mut all = self.latest.lock();
+        let same = all.get_mut(&key(gap));
+        if let Some(latest) = same.filter(|it| it.gap.from_ms == gap.from_ms) {
+            latest.progress = if latest.gap == *gap {
+                Progress::All
+            } else {
+                Progress::Start
+            };
+        }
+    }
+
+    async fn store(&self, gateway: &Gateway, gaps: Vec<SubjectGap>) {
+        for gap in gaps {
             let outcome = gateway.propose_system(SystemCommand::RecordGap(gap.clone()));
             if let Ok(SystemOutcome::Done { .. }) = outcome.await {
-                let mut all = self.latest.lock();
-                let same = all.values_mut().filter(|it| it.gap == gap);
-                same.for_each(|it| it.is_recorded = true);
+                self.note_stored(&gap);
             }
         }
+    }
+
+    /// Makes one attempt to store the gaps of `worker` that a crash would erase, and returns whether none is left. It does not wait
+    /// for the growth of a gap, which would cost a proposal for each batch of a subject that keeps losing messages.
+    pub(super) async fn store_new(&self, gateway: &Gateway, worker: &Address) -> bool {
+        self.store(gateway, self.new_gaps(worker)).await;
+        self.new_gaps(worker).is_empty()
+    }
+
+    /// Makes one attempt to record each gap that is new or has grown.
+    pub(in crate::subscriptions) async fn record(&self, gateway: &Gateway) {
+        self.store(gateway, self.unrecorded()).await;
     }
 
     pub(in crate::subscriptions) async fn run(
@@ -124,6 +171,7 @@ fn describe(gap: &SubjectGap) -> String {
         GapCause::Overflow => "they arrived faster than the cluster accepted them",
         GapCause::Removed => "the subscription was removed while they waited",
         GapCause::Invalid => "they were too large or not UTF-8",
+        GapCause::Ended => "they were still waiting when their node had to stop reading",
     };
     format!(
         "{} {loss} of `{}` between {} and {}: {cause}",
@@ -132,4 +180,32 @@ fn describe(gap: &SubjectGap) -> String {
         time(gap.from_ms),
         time(gap.to_ms)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use transport::Namespace;
+
+    use super::*;
+
+    #[test]
+    fn a_gap_is_new_until_its_start_is_stored_and_belongs_to_one_subject() {
+        let worker = Address::bare(Namespace::default(), "Tally").unwrap();
+        let gap = |subject: &str| SubjectGap {
+            worker: worker.clone(),
+            subject: subject.to_owned(),
+            cause: GapCause::Invalid,
+            from_ms: 7,
+            to_ms: 8,
+            lost: 1,
+        };
+        let recorder = GapRecorder::default();
+        recorder.add(gap("orders"));
+        recorder.add(gap("others"));
+        assert_eq!(recorder.new_gaps(&worker), [gap("orders"), gap("others")]);
+        recorder.note_stored(&gap("orders"));
+        recorder.add(gap("orders"));
+        assert_eq!(recorder.new_gaps(&worker), [gap("others")]);
+        assert_eq!(recorder.unrecorded()[0].lost, 2);
+    }
 }

@@ -3,6 +3,7 @@
 //! Both subscribe for a moment, and agree on a message (`overlap`). The reader commits up to it, and the successor from there.
 //! They cannot share a queue group instead, which would split the messages at random, and lose those in flight to the one that leaves.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use cluster::record::ReaderEpoch;
@@ -12,16 +13,17 @@ use tokio::time::Instant;
 use transport::{BusError, BusMessage, Headers, NodeId, SubscribeOptions, Subscription, codec};
 
 use super::inlet::{Arrivals, Inlet, LossWatch};
-use super::overlap::{Digests, Summary};
+use super::overlap::{Agreement, Digests, Summary};
 use super::source::{Role, Source, SubjectError};
 
 const MESSAGE_BYTES_MAX: usize = 4 << 10;
 const REQUEST_DEADLINE: Duration = Duration::from_secs(1);
-/// How long the reader looks for a message on which both agree.
-const AGREEMENT_DEADLINE: Duration = Duration::from_secs(2);
-/// The pause between two comparisons, in which messages in flight reach both nodes.
+/// How long the reader looks for a message on which both agree, in propagation times. The first may pass before it can be found.
+const AGREEMENT_PROPAGATIONS: u32 = 3;
 const COMPARE_EVERY: Duration = Duration::from_millis(20);
-/// How long a successor waits for the next request. The reader commits its backlog before the last one.
+/// How often a reader that commits its backlog asks the successor to keep waiting.
+const HOLD_EVERY: Duration = Duration::from_secs(1);
+/// How long a successor waits for the next request.
 const SUCCESSOR_PATIENCE: Duration = Duration::from_secs(7);
 
 /// The request to a node that stands by. It subscribes, and responds with its id.
@@ -36,7 +38,7 @@ enum Step {
     Compare,
     /// There will be no handover. The successor must stand by again, because it may be the one to take over.
     Abandon,
-    /// The reader of `epoch` has committed the successor's first `count` messages, and will commit no others.
+    /// The reader of `epoch` has committed the successor's first `count` messages or stored their loss, and will commit no others.
     Complete {
         epoch: ReaderEpoch,
         count: usize,
@@ -97,21 +99,20 @@ pub(super) async fn prepare(
     let subject = source.subject.clone();
     let node: NodeId = request(source, Role::Standby, &Offer { subject }).await?;
     let (started, mut digests) = (Instant::now(), Digests::default());
-    let mut previous = None;
-    while started.elapsed() < AGREEMENT_DEADLINE {
+    let propagation = source.timing.propagation();
+    let mut agreement = Agreement::new(propagation);
+    while started.elapsed() < AGREEMENT_PROPAGATIONS * propagation {
         inlet.take_ready(rest, usize::MAX);
         let before = rest.len();
         let summary: Summary = request(source, Role::Successor(node), &Step::Compare).await?;
         inlet.take_ready(rest, usize::MAX);
         digests.follow(rest);
         let start = digests.locate(summary, before..=rest.len());
-        // A message that has reached only one of the nodes can mislead a comparison, but has reached both by the next.
-        if let Some(start) = start.filter(|_| start == previous) {
+        if let Some(start) = agreement.confirm(start, started.elapsed()) {
             let count = summary.count;
             rest.truncate(start + count);
             return Ok(Successor { node, count });
         }
-        previous = start;
         tokio::time::sleep(COMPARE_EVERY).await;
     }
     request::<Summary>(source, Role::Successor(node), &Step::Abandon).await?;
@@ -121,6 +122,23 @@ pub(super) async fn prepare(
 }
 
 impl Successor {
+    /// Keeps the successor waiting, and discards the messages that are now its own, which would otherwise overflow `inlet`.
+    pub(super) async fn hold(&self, source: &Source, inlet: &mut Inlet) -> Infallible {
+        loop {
+            tokio::time::sleep(HOLD_EVERY).await;
+            inlet.take_ready(&mut Vec::new(), usize::MAX);
+            // If the successor is gone, completing fails too.
+            let _ = request::<Summary>(source, Role::Successor(self.node), &Step::Compare).await;
+        }
+    }
+
+    /// Lets the successor stand by again.
+    pub(super) async fn abandon(self, source: &Source) -> Result<(), SubjectError> {
+        request::<Summary>(source, Role::Successor(self.node), &Step::Abandon)
+            .await
+            .map(drop)
+    }
+
     /// Lets the successor begin.
     pub(super) async fn complete(
         self,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster::system::GapCause;
 use futures::FutureExt;
 use parking_lot::Mutex;
-use transport::{BusError, BusMessage, DropCounter, Subscription};
+use transport::{BusError, BusMessage, BusState, DropCounter, Subscription};
 
 use super::source::Source;
 
@@ -85,7 +85,7 @@ impl Inlet {
         let now_ms = watch.source.now_ms();
         let since_ms = if has_waited { now_ms } else { self.since_ms };
         // A gap before these messages starts at the previous ones.
-        watch.check();
+        watch.report_open();
         watch.seen.lock().received_ms = since_ms;
         if has_waited || messages.len() < limit {
             self.since_ms = now_ms;
@@ -113,13 +113,13 @@ impl LossWatch<'_> {
         if interruptions > seen.interruptions {
             source.report(GapCause::Interrupted, seen.received_ms, 0);
         }
-        // While it lasts, the subscription is listed as failing.
+        // Reporting the start of a refusal too lets it outlast a crash.
         let is_refused = source
             .gateway
             .bus()
             .rejected_patterns()
             .contains(&source.subject);
-        if std::mem::replace(&mut seen.is_refused, is_refused) && !is_refused {
+        if std::mem::replace(&mut seen.is_refused, is_refused) != is_refused {
             source.report(GapCause::Refused, seen.refused_ms, 0);
         }
         if !is_refused {
@@ -127,6 +127,19 @@ impl LossWatch<'_> {
         }
         (seen.drops, seen.interruptions) = (drops, interruptions);
         seen.checked_ms = now_ms;
+    }
+
+    /// Also reports the losses that have not ended. It precedes everything after which a later reader would not report them.
+    pub(super) fn report_open(&self) {
+        self.check();
+        let (source, seen) = (self.source, self.seen.lock());
+        if seen.is_refused {
+            source.report(GapCause::Refused, seen.refused_ms, 0);
+        }
+        // The bus counts an interruption only when it reconnects.
+        if source.gateway.bus().state() == BusState::Disconnected {
+            source.report(GapCause::Interrupted, seen.received_ms, 0);
+        }
     }
 
     pub(super) async fn run(&self) -> std::convert::Infallible {

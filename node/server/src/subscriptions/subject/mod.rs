@@ -1,7 +1,7 @@
 //! Consumes a plain NATS subject for a worker: in order, at most once, and with a record of every gap.
 //!
 //! One node reads the subject (`reader`), whichever nodes lead. The others stand by. A reader that stops hands over to one of
-//! them (`handover`). If it disappears instead, the leader of the worker's home shard takes over, and records the gap (`gaps`).
+//! them (`handover`). If it disappears instead, the leader of the worker's home shard takes over (`vacancy`), and records the gap (`gaps`).
 
 mod delivery;
 mod gaps;
@@ -10,13 +10,14 @@ mod inlet;
 mod overlap;
 mod reader;
 mod source;
+mod timing;
+mod vacancy;
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::Instant;
-use transport::{Address, BusError, Headers, SubscribeOptions};
+use transport::{Address, BusError, SubscribeOptions};
 
 use super::feed::RETRY_DELAY;
 use crate::gateway::Gateway;
@@ -25,11 +26,9 @@ pub(crate) use gaps::{gap_problems, recent_gaps};
 use reader::Reader;
 pub(super) use source::{Ending, Source};
 use source::{Role, SubjectError};
+pub use timing::ReaderTiming;
+use vacancy::{PING_EVERY, await_vacancy, ping};
 
-/// How often the leader of the home shard checks that the reader is present.
-const PING_EVERY: Duration = Duration::from_millis(100);
-/// How long a connected reader may stay silent. Replacing it loses its queue, so a busy one gets time.
-const PING_DEADLINE: Duration = Duration::from_secs(3);
 /// A first reader that begins this soon is part of the deploy, which waits for it.
 const DEPLOY_WINDOW: Duration = Duration::from_secs(2);
 
@@ -58,16 +57,8 @@ pub(super) async fn await_first_reader(gateway: &Gateway, name: &Address) {
         return;
     };
     let reader = Role::Reader.address(gateway, home, name);
-    let ping = || {
-        (gateway.bus()).request(
-            reader.clone(),
-            Headers::default(),
-            Bytes::new(),
-            PING_DEADLINE,
-        )
-    };
     let response = async {
-        while ping().await.is_err() {
+        while ping(gateway, reader.clone()).await.is_err() {
             tokio::time::sleep(PING_EVERY / 4).await;
         }
     };
@@ -119,22 +110,5 @@ async fn stand_by(source: &Source, origin: Origin) -> Result<Reader<'_>, Subject
     match offer {
         Some(offer) => Reader::succeed(source, handover::follow(source, &offer).await?).await,
         None => Reader::take_over(source, || origin.unread_since_ms()).await,
-    }
-}
-
-/// Returns once this node leads the home shard, and no reader responds.
-async fn await_vacancy(source: &Source) {
-    let (groups, bus) = (source.gateway.groups(), source.gateway.bus());
-    loop {
-        if groups.leads(source.home) {
-            let reader = source.address(Role::Reader);
-            let ping = bus.request(reader, Headers::default(), Bytes::new(), PING_DEADLINE);
-            if let Err(BusError::NoResponders { .. } | BusError::Deadline { .. }) = ping.await
-                && groups.leads(source.home)
-            {
-                return;
-            }
-        }
-        tokio::time::sleep(PING_EVERY).await;
     }
 }

@@ -4,6 +4,7 @@
 //! several publishers.
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use transport::BusMessage;
@@ -63,6 +64,36 @@ impl Digests {
     }
 }
 
+/// Decides when the results of [`Digests::locate`] can be trusted.
+///
+/// A result misleads while a message has reached only one node, or the later subscription has not reached a publisher's server. A
+/// shared message does not rule that out, because another publisher can use another server. Only time does.
+pub(super) struct Agreement {
+    propagation: Duration,
+    previous: Option<usize>,
+    /// The last located start, and since when no comparison has found another.
+    candidate: Option<(usize, Duration)>,
+}
+
+impl Agreement {
+    pub(super) fn new(propagation: Duration) -> Self {
+        Agreement {
+            propagation,
+            previous: None,
+            candidate: None,
+        }
+    }
+
+    /// Takes the result of the comparison at the time `at`, and returns it if it is final.
+    pub(super) fn confirm(&mut self, located: Option<usize>, at: Duration) -> Option<usize> {
+        let is_repeated = std::mem::replace(&mut self.previous, located) == located;
+        let start = located?;
+        self.candidate.take_if(|(earlier, _)| *earlier != start);
+        let (_, since) = *self.candidate.get_or_insert((start, at));
+        (is_repeated && at >= since + self.propagation).then_some(start)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -87,5 +118,19 @@ mod tests {
         assert_eq!(locate("xxxx", "xx", 4..=4), Some(2));
         assert_eq!(locate("ab", "", 1..=2), None);
         assert_eq!(locate("ab", "", 2..=2), Some(2));
+    }
+
+    #[test]
+    fn a_start_is_final_once_nothing_has_contradicted_it_for_the_propagation_time() {
+        let mut agreement = Agreement::new(Duration::from_secs(1));
+        let mut confirm = |located, ms| agreement.confirm(located, Duration::from_millis(ms));
+        assert_eq!(confirm(Some(0), 0), None);
+        assert_eq!(confirm(Some(0), 20), None);
+        // This message was published before its server knew of the later subscription.
+        assert_eq!(confirm(Some(1), 60), None);
+        assert_eq!(confirm(Some(1), 1_000), None);
+        assert_eq!(confirm(None, 1_040), None);
+        assert_eq!(confirm(Some(1), 1_060), None);
+        assert_eq!(confirm(Some(1), 1_080), Some(1));
     }
 }

@@ -1,21 +1,18 @@
 //! One epoch of a subject's subscription, in which one node reads it.
 
 use std::convert::Infallible;
-use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::record::{ReaderEpoch, StreamRecord};
 use cluster::system::GapCause;
+use tokio::time::Instant;
 use transport::{Headers, SubscribeOptions, Subscription};
 
 use super::delivery::{self, BATCH_MESSAGES_MAX, Delivery, last_mark};
-use super::handover::{self, Succession};
+use super::handover::{self, Succession, Successor};
 use super::inlet::{Arrivals, Inlet, LossWatch};
 use super::source::{Ending, Role, Source, SubjectError};
 use crate::subscriptions::status::Registration;
-
-/// How long a reader may take to end. It delays the stop of its node.
-const ENDING_DEADLINE: Duration = Duration::from_secs(5);
 
 pub(super) struct Reader<'a> {
     source: &'a Source,
@@ -91,6 +88,7 @@ impl<'a> Reader<'a> {
             ..
         } = succession;
         let mut reader = Reader::new(source, &record, pings, inlet, watch);
+        reader.watch.report_open();
         reader.flow.delivery.add(&succession.arrivals);
         Ok(reader)
     }
@@ -126,14 +124,14 @@ impl<'a> Reader<'a> {
                 ending = ending => ending,
                 Err(error) = flow.pump(watch) => return Err(error),
             };
-            flow.end(source, ending).await
+            flow.end(source, watch, ending).await
         };
         let result = tokio::select! {
             result = work => result,
             never = watch.run() => match never {},
             never = answer(source, &mut self.pings) => match never {},
         };
-        watch.check();
+        watch.report_open();
         result
     }
 }
@@ -157,7 +155,49 @@ impl Flow<'_> {
     }
 
     /// Commits the remaining messages. Unless a successor or a removal raises the epoch, the next reader records a gap.
-    async fn end(&mut self, source: &Source, ending: Ending) -> Result<(), SubjectError> {
+    async fn end(
+        &mut self,
+        source: &Source,
+        watch: &LossWatch<'_>,
+        ending: Ending,
+    ) -> Result<(), SubjectError> {
+        let deadline = Instant::now() + source.timing.flush_deadline();
+        let successor = self.take_rest(source, ending).await;
+        watch.report_open();
+        let cause = match ending {
+            Ending::Removal => GapCause::Removed,
+            Ending::Stop | Ending::Change => GapCause::Ended,
+        };
+        let Flow { inlet, delivery } = self;
+        let finish = async {
+            delivery.finish(deadline, cause).await?;
+            Ok::<_, SubjectError>(source.store_gaps().await)
+        };
+        // A raised epoch tells the next reader that nothing is missing, so every loss must be stored before.
+        let is_stored = match &successor {
+            Some(successor) => tokio::select! {
+                is_stored = finish => is_stored?,
+                never = successor.hold(source, inlet) => match never {},
+            },
+            None => finish.await?,
+        };
+        let epoch = delivery.epoch();
+        match successor {
+            Some(successor) if is_stored => successor.complete(source, epoch).await,
+            Some(successor) => successor.abandon(source).await,
+            None if is_stored && ending == Ending::Removal => {
+                let closed = ReaderEpoch {
+                    number: epoch.number + 1,
+                    node: None,
+                };
+                delivery::open(source, closed).await.map(drop)
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Passes the last messages of this reader to the delivery, and returns the node that has the later ones, if there is one.
+    async fn take_rest(&mut self, source: &Source, ending: Ending) -> Option<Successor> {
         let mut rest = Arrivals {
             messages: Vec::new(),
             since_ms: self.inlet.since_ms(),
@@ -175,19 +215,6 @@ impl Flow<'_> {
             self.inlet.take_ready(&mut rest.messages, usize::MAX);
         }
         self.delivery.add(&rest);
-        let flushed = tokio::time::timeout(ENDING_DEADLINE, self.delivery.flush()).await;
-        let is_flushed = flushed.ok().transpose()?.is_some();
-        let epoch = self.delivery.epoch();
-        if ending == Ending::Removal {
-            self.delivery.abandon(GapCause::Removed);
-            let closed = ReaderEpoch {
-                number: epoch.number + 1,
-                node: None,
-            };
-            delivery::open(source, closed).await?;
-        } else if let Some(successor) = successor.filter(|_| is_flushed) {
-            successor.complete(source, epoch).await?;
-        }
-        Ok(())
+        successor
     }
 }

@@ -8,6 +8,7 @@ use transport::{
 };
 
 use super::gaps::GapRecorder;
+use super::timing::ReaderTiming;
 use crate::gateway::{Gateway, GatewayError};
 use crate::subscriptions::status::Subscriptions;
 
@@ -69,6 +70,7 @@ pub(in crate::subscriptions) struct Source {
     /// The shard of the name, which receives the messages and stores the reader's epoch.
     pub(in crate::subscriptions) home: ShardId,
     pub(in crate::subscriptions) subject: String,
+    pub(in crate::subscriptions) timing: ReaderTiming,
 }
 
 impl Source {
@@ -100,6 +102,11 @@ impl Source {
         })?;
         let options = SubscribeOptions::default();
         self.gateway.bus().subscribe(pattern, options).await
+    }
+
+    /// Tries to store the worker's new gaps, and returns whether all are stored.
+    pub(super) async fn store_gaps(&self) -> bool {
+        self.gaps.store_new(&self.gateway, &self.name).await
     }
 
     /// Reports a gap that ends now.
