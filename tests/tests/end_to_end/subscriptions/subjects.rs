@@ -258,17 +258,20 @@ fn a_handover_keeps_the_gap_of_a_rejection_that_has_not_ended() {
 #[test]
 fn a_gap_is_stored_before_the_next_message_is_delivered() {
     let mut cluster = Cluster::start(1, &Options::default());
-    cluster.deploy(&[("tally.js", TALLY)]);
+    let other = TALLY.replace("Tally", "Other").replace("numbers", "others");
+    cluster.deploy(&[("tally.js", TALLY), ("other.js", &other)]);
+    until("both readers", TIMEOUT, || {
+        has_metric(cluster.any(), "troupe_subscriptions 2").then_some(())
+    });
     let mut client = NatsClient::connect(cluster.bus().port());
     // The periodic recording pauses after this gap, so it cannot store the next one in time.
+    client.write_raw(b"PUB others 1\r\n\xff\r\n");
+    until("the first gap", TIMEOUT, || {
+        has_metric(cluster.any(), "troupe_subscription_gaps 1").then_some(())
+    });
     client.write_raw(b"PUB numbers 1\r\n\xff\r\n");
     publish(&mut client, 1);
     await_number(cluster.any(), 1);
-    cluster.deploy(&[("tally.js", &TALLY.replace("numbers", "others"))]);
-    until("a message of the new subject", TIMEOUT, || {
-        client.publish("others", None, r#"{ "type": "add", "args": [2] }"#);
-        tally(cluster.any()).filter(|it| it.last == 2)
-    });
     assert!(has_metric(cluster.any(), "troupe_subscription_gaps 2"));
 }
 
