@@ -295,4 +295,5 @@ def test_a_process_that_other_machines_can_reach_follows_the_redirect_of_an_unse
     with socket.create_server(("", 0)):
         assert httpx.get(f"{env.url}/v1/whoami", trust_env=False).status_code == 307
         env.serve(service)
-        assert start_call(connect(env.url), service, "double", "a" * 300_000).result(timeout=PATIENCE) == "a" * 600_000
+        call = start_call(connect(env.url), service, "double", "a" * 300_000)
+        assert call.result(timeout=PATIENCE)["value"] == "a" * 600_000

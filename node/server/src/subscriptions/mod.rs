@@ -26,6 +26,7 @@ pub(crate) use gaps::{gap_problems, recent_gaps};
 use plan::{Plan, plans};
 use status::Registration;
 pub use status::{FailingSubscription, Subscriptions};
+pub use subject::ReaderTiming;
 use subjects::Subjects;
 
 /// How often a node checks which subscriptions it should run. Bounds how long a stream is unserved after an election.
@@ -37,12 +38,13 @@ pub fn serve_subscriptions(
     gateway: &Arc<Gateway>,
     egress: &Arc<EgressPolicy>,
     statuses: Arc<Subscriptions>,
+    timing: ReaderTiming,
     mut leaving: watch::Receiver<bool>,
 ) -> JoinHandle<()> {
     let (gateway, egress) = (Arc::clone(gateway), Arc::clone(egress));
     tokio::spawn(async move {
         let gaps = statuses.gaps();
-        let mut subjects = Subjects::new(&gateway, &statuses, &gaps);
+        let mut subjects = Subjects::new(&gateway, &statuses, &gaps, timing);
         tokio::select! {
             never = follow(&gateway, &egress, &statuses, &mut subjects) => match never {},
             never = gaps.run(&gateway) => match never {},
