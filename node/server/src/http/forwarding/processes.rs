@@ -6,8 +6,6 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use rustix::process::{Pid, getpgid};
-
 use super::sockets::Inode;
 
 /// The process that was found last. A client usually opens many connections.
@@ -47,9 +45,7 @@ impl Process {
 
     /// Returns its parent if that runs the same executable, as does a server that forks for each connection.
     pub(super) fn forked_from(&self) -> Option<Process> {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.id)).ok()?;
-        let parent = status.lines().find_map(|it| it.strip_prefix("PPid:"))?;
-        let parent = parent.trim().parse().ok()?;
+        let parent = Lineage::of(self.id)?.parent;
         (self.has_executable_of(parent)).then(|| Process::read(parent))
     }
 
@@ -66,16 +62,33 @@ impl Process {
     pub(super) fn pipeline(&self) -> Vec<Process> {
         let input = fs::metadata(format!("/proc/{}/fd/0", self.id)).map(|it| it.file_type());
         let is_fed = input.is_ok_and(|it| it.is_fifo() || it.is_socket());
-        let group_of = |id: u32| getpgid(Some(Pid::from_raw(id.cast_signed())?)).ok();
-        let Some(group) = group_of(self.id).filter(|_| is_fed) else {
+        let Some(group) = Lineage::of(self.id).map(|it| it.group).filter(|_| is_fed) else {
             return Vec::new();
         };
-        let members = ids().filter(|id| group_of(*id) == Some(group));
+        let members = ids().filter(|id| Lineage::of(*id).is_some_and(|it| it.group == group));
         members.map(Process::read).collect()
     }
 
     pub(super) fn has_executable_of(&self, other: u32) -> bool {
         has_same_executable(self.id, other)
+    }
+}
+
+struct Lineage {
+    parent: u32,
+    group: u32,
+}
+
+impl Lineage {
+    fn of(id: u32) -> Option<Lineage> {
+        let line = fs::read(format!("/proc/{id}/stat")).ok()?;
+        let line = String::from_utf8_lossy(&line);
+        // They follow the process's name, which can hold any character, and its state.
+        let mut fields = line.rsplit_once(')')?.1.split_whitespace().skip(1);
+        Some(Lineage {
+            parent: fields.next()?.parse().ok()?,
+            group: fields.next()?.parse().ok()?,
+        })
     }
 }
 
@@ -124,5 +137,28 @@ impl Processes {
             }
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn only_a_process_that_reads_a_pipe_has_a_pipeline() {
+        for (input, is_fed) in [(Stdio::piped(), true), (Stdio::null(), false)] {
+            let mut child = Command::new("sleep")
+                .arg("60")
+                .stdin(input)
+                .spawn()
+                .unwrap();
+            let pipeline = Process::read(child.id()).pipeline();
+            child.kill().unwrap();
+            child.wait().unwrap();
+            let has_parent = pipeline.iter().any(|it| it.id == std::process::id());
+            assert_eq!(has_parent, is_fed);
+        }
     }
 }
