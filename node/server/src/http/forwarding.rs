@@ -5,7 +5,7 @@
 //! own proof: callbacks, webhooks and the live socket. A client that may or may not be a proxy is redirected to an address that
 //! only this machine has.
 
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), path = "forwarding/hidden_clients.rs")]
 mod clients;
 mod direct_address;
 #[cfg(target_os = "linux")]
@@ -62,6 +62,7 @@ pub(super) enum Forwarded {
     /// Many versions of nginx replace the host and add no header, but speak HTTP/1.0 to their upstream.
     Http10,
     /// The requests of a proxy can equal those of a local client, but a system service has an account of its own.
+    #[cfg(target_os = "linux")]
     Account(u32),
     /// The client has closed its socket, or is in another network namespace, so its account is unknown.
     NoAccount,
@@ -81,6 +82,7 @@ impl fmt::Display for Forwarded {
             Forwarded::Header(name) => write!(out, "it has the header `{name}`"),
             Forwarded::Host(host) => write!(out, "it names the host `{host}`"),
             Forwarded::Http10 => write!(out, "it uses HTTP/1.0, as nginx does"),
+            #[cfg(target_os = "linux")]
             Forwarded::Account(user) => {
                 write!(out, "its client runs as another user, with id {user}")
             }
@@ -96,7 +98,7 @@ impl fmt::Display for Forwarded {
 impl Trust {
     /// Listens on the direct address, if the node needs one.
     pub(super) fn bind_direct_address(&self, main: SocketAddr) -> io::Result<Option<TcpListener>> {
-        let is_needed = cfg!(target_os = "linux") && matches!(self, Trust::LocalClients { .. });
+        let is_needed = matches!(self, Trust::LocalClients { .. });
         is_needed.then(|| direct_address::bind(main)).transpose()
     }
 
@@ -151,7 +153,6 @@ impl Trust {
 impl Forwarded {
     /// Returns the evidence that applies to all requests of a connection to a node with a direct address. The server adds it to
     /// their extensions.
-    #[cfg(target_os = "linux")]
     pub(super) async fn of_connection(
         stream: &TcpStream,
         direct_address: SocketAddr,

@@ -194,13 +194,12 @@ async fn serve(
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
     let forwarded = match direct_address {
-        #[cfg(target_os = "linux")]
         Some(direct_address) => tokio::select! {
             forwarded = Forwarded::of_connection(&stream, direct_address) => forwarded,
             () = tokio::time::sleep(IDLE) => return,
             () = stop_signal(&mut stopped) => return,
         },
-        _ => None,
+        None => None,
     };
     let encryption = service.encryption.take();
     let acceptor = encryption

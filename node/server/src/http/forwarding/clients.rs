@@ -42,7 +42,7 @@ fn is_unsupported(own_end: Result<Socket, Errno>) -> bool {
         return false;
     }
     WARNING.call_once(|| {
-        tracing::warn!(%error, "the kernel does not describe sockets, so all local users and tunnels have full access");
+        tracing::warn!(%error, "the kernel does not describe sockets, so all local users have full access");
     });
     true
 }
@@ -60,7 +60,7 @@ pub(super) async fn is_isolated(client: SocketAddr, node: SocketAddr) -> bool {
     static LATEST: Mutex<Option<Verdict>> = Mutex::const_new(None);
     let arrived = Instant::now();
     let Ok(socket) = sockets::find(client, node) else {
-        return is_unsupported(sockets::find(node, client));
+        return false;
     };
     let mut latest = LATEST.lock().await;
     let applies = |it: &&Verdict| it.began >= arrived && it.sockets.contains(&socket.inode);
