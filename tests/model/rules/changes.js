@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { sleep, step, workflow } from "troupe";
-import { Client, Counter, Limiter, Queue, Session, add, addLater, isFirst, link } from "forge";
-import { bearer, get } from "../client.js";
+import { Client, Counter, Limiter, Queue, Session, add, addLater, isFirst, link, pooledId } from "forge";
+import { bearer, get, post } from "../client.js";
 
 const TOTALS = {};
 const NUMBER = /\d/g;
@@ -135,4 +135,17 @@ export const Login = workflow(async ({ grant, isSignedIn }) => {
   const session = new Session(grant);
   if (!isSignedIn) session.token = undefined;
   return step("rates", () => session.get("rates"));
+});
+
+/** The first step fills a package's pool, and the second empties it, either during the first one's backoff or afterwards. */
+export const Ids = workflow(async isConcurrent => {
+  const first = step("first", async () => {
+    const id = pooledId();
+    await post("orders", { id });
+    await rates();
+    return id;
+  });
+  const second = (isConcurrent ? sleep(50) : first).then(() => step("second", () => Array.from({ length: 15 }, pooledId)));
+  const ids = [await first, ...(await second), await step("third", pooledId)];
+  return new Set(ids).size;
 });

@@ -1,7 +1,7 @@
 // A function that runs again must not count a change twice. The answers 503 and 401 make it do so, for new credentials.
 
 import { endOf, paths, run } from "../runs.js";
-import { Batch, InnerResult, Login, Neighbours, Renewal } from "./changes.js";
+import { Batch, Ids, InnerResult, Login, Neighbours, Renewal } from "./changes.js";
 
 const EXPIRY = [503, 401];
 
@@ -56,4 +56,17 @@ test("a client that drops a rejected token gets a new one after a decision", asy
 test("a refresh token is not used twice", async () => {
   const { worker, requests } = await run(Login, { grant: "refresh_token", isSignedIn: false }, [200, ...EXPIRY]);
   expect([worker.error.code, paths(requests)]).toEqual(["E0361", ["token", "rates", "rates"]]);
+});
+
+test("a package's pool gives out no id twice", async () => {
+  const { worker: alone } = await run(Ids, false, [200, ...EXPIRY]);
+  expect(alone.result).toBe(17);
+
+  const { worker: shared } = await run(Ids, true, [200, ...EXPIRY, 401]);
+  for (const problem of ["repeat its change at ", "may repeat the earlier POST"]) {
+    expect(shared.error.message).toContain(problem);
+    await shared.resume({ resend: true });
+    await shared.advance("1h");
+  }
+  expect(shared.result).toBe(17);
 });

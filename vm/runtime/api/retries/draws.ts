@@ -5,6 +5,7 @@
 
 import { takeLoggedUuid } from "../stored.ts";
 import { countUse, isInThisTurn } from "../tasks.ts";
+import { hasChanges } from "./changes.ts";
 import type { Drawer, Draws, Freshness, Journal, Replay, Request, Try } from "./records.ts";
 import { hasSucceeded } from "./states.ts";
 
@@ -14,6 +15,8 @@ export const DRAWS_MAX = 10_000;
 const RENEWALS: Freshness[] = ["all", "packages", "clocks", "last", "first", "none"];
 /** The number of requests in whose draws a value is sought. */
 const LOOKAHEAD = 8;
+/** The length in Base64 of 32 bytes, which suffice for any one id, nonce or key. */
+const ONE_VALUE_MAX = 44;
 
 function isFresh({ sources }: Draws, at: number, fresh: Freshness | undefined): boolean {
   if (fresh === "packages") return sources[at].includes("@");
@@ -27,7 +30,6 @@ function isRequest(drawer: Drawer): drawer is Request {
 
 function recordedValue(current: Try, replay: Replay, source: string): unknown {
   const { drawers, cursors } = replay;
-  countUse(replay, source);
   while (drawers.at(-1)?.usedIn === current.number) drawers.pop();
   const isClock = source.startsWith("clock");
   // Concurrent code can draw for several requests before it makes the first.
@@ -68,6 +70,7 @@ export function takeDraws(current: Try): Draws | undefined {
   const { drawn, replay } = current;
   if (!drawn) return undefined;
   drawn.position = ++current.journal.events;
+  drawn.precedesChanges = !hasChanges(current);
   current.drawn = undefined;
   current.drawsLeft = DRAWS_MAX;
   if (!replay) return drawn;
@@ -113,15 +116,18 @@ export function hasForeignNonce({ number }: Try, { lenders }: Replay, request: R
 }
 
 /**
- * Forgets the random values that an earlier try had needed for a write, and that this one has done without. They have filled a pool
- * which outlives a try. Filling it with them again would give out ids that other writes have used.
+ * Forgets the random values with which a try may have filled a pool, because its changes are kept. Other code may take ids from that
+ * pool, and filling it with the same values would give them out again.
  */
-export function forgetPooled({ journal, number }: Try, replay: Replay, changed: Request): void {
-  const passed = drawersOf(journal).filter(it => it === changed || it.usedIn === number).map(it => it.draws!);
-  const recorded: Pick<Replay, "counts"> = {};
-  for (const source of passed.flatMap(it => it.sources)) countUse(recorded, source);
-  const isPooled = (source: string): boolean => !source.startsWith("clock") && (replay.counts?.get(source) ?? 0) < recorded.counts!.get(source)!;
-  for (const draws of passed) draws.values = draws.values.map((value, at) => (isPooled(draws.sources[at]) ? undefined : value));
+export function forgetPooled(journal: Journal): void {
+  for (const { draws } of drawersOf(journal)) {
+    if (!draws || draws.precedesChanges) continue;
+    const { sources, values } = draws;
+    const counts = new Map<string, number>();
+    for (const source of sources) countUse({ counts }, source);
+    const isSeveral = (at: number): boolean => counts.get(sources[at])! > 1 || String(values[at]).length > ONE_VALUE_MAX;
+    draws.values = values.map((value, at) => (isSeveral(at) && !sources[at].startsWith("clock") ? undefined : value));
+  }
 }
 
 /** Selects other values for the next try, after this one has made an unexpected write. Returns false if none remain. */

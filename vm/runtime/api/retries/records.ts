@@ -155,8 +155,6 @@ export interface Replay {
   drawers: Drawer[];
   /** The next index of each source in their draws. */
   cursors: Map<Drawer, Record<string, number>>;
-  /** The number of values that it has drawn from each source. */
-  counts?: Map<string, number>;
   /** The values from which it has repeated requests and inner steps. */
   redrawn: Map<Drawer, Draws | undefined>;
   /** Those from which it has taken a value since it last repeated a write. */
@@ -176,6 +174,8 @@ export interface Draws {
   /** The kind of each value, followed by `@` and a hash if a package has drawn it. */
   sources: string[];
   values: unknown[];
+  /** Whether the try had changed no older data when it used them, and so had not stored them. */
+  precedesChanges?: boolean;
   fresh?: Freshness;
   /** Whether the function leaves out the code that drew them. */
   isSkipped?: boolean;

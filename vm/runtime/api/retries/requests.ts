@@ -9,7 +9,7 @@ import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { nextRequestId, quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
-import { forgetPooled, hasForeignNonce, replan, takeDraws } from "./draws.ts";
+import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
 import { isRepeatable, needsConsent } from "./hosts.ts";
 import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
 import { addRequest, newRequest, remove } from "./journal.ts";
@@ -94,7 +94,6 @@ function checkNewWrite(listener: Listener, predecessors: Request[]): Conflict | 
   for (const failed of missedIn(current)) failed.isPassedOver = true;
   if (current?.replay) {
     const earlier = conflictOf(current, current.replay, outgoing);
-    if (earlier) forgetPooled(current, current.replay, earlier);
     if (replan(current, current.replay, earlier !== undefined)) endTry(current, "restart", OTHER_VALUES);
     if (earlier) return { earlier, advice: CHANGED_ADVICE };
   }
