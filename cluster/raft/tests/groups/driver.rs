@@ -119,7 +119,7 @@ async fn an_external_service_is_retried_until_it_replies() {
     .await;
 }
 
-/// What happens while a request to a service is unanswered.
+/// An event that occurs while a request to a service is unanswered.
 enum Incident {
     BriefSilence,
     Join,

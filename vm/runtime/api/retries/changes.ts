@@ -9,11 +9,6 @@ function checkChanges(current: Try): void {
   scheduler("checkChanges", current, current.step.source ?? current.step.body);
 }
 
-/** Returns whether a try may have changed older data, and that has not been undone. */
-export function hasChanges(current: Try): boolean {
-  return current.changedAt !== null || current.hasUndoLog === true;
-}
-
 /** Completes `changedAt` in the turn in which a try has failed, while it can still return to its request. */
 export function noteChanges(current: Try, verdict: Verdict): void {
   if (verdict === "restart" && current.needsLibraryChanges) scheduler("closeUndoLog", current);

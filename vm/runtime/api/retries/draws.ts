@@ -5,7 +5,6 @@
 
 import { takeLoggedUuid } from "../stored.ts";
 import { countUse, isInThisTurn } from "../tasks.ts";
-import { hasChanges } from "./changes.ts";
 import type { Drawer, Draws, Freshness, Journal, Replay, Request, Try } from "./records.ts";
 import { hasSucceeded } from "./states.ts";
 
@@ -65,6 +64,11 @@ runtime.draw = function draw(source: string, fresh: unknown, current: Try): unkn
   return isBytes ? runtime.decodeBase64(recorded as string) : recorded;
 };
 
+/** Returns whether a try may have changed older data, and that has not been undone. */
+function hasChanges(current: Try): boolean {
+  return current.changedAt !== null || current.hasUndoLog === true;
+}
+
 /** Returns the values that the try has drawn since the last call. */
 export function takeDraws(current: Try): Draws | undefined {
   const { drawn, replay } = current;
@@ -116,11 +120,12 @@ export function hasForeignNonce({ number }: Try, { lenders }: Replay, request: R
 }
 
 /**
- * Forgets the random values with which a try may have filled a pool, because its changes are kept. Other code may take ids from that
+ * Forgets the random values with which a try may have filled a pool, if its changes are kept. Other code may take ids from that
  * pool, and filling it with the same values would give them out again.
  */
-export function forgetPooled(journal: Journal): void {
-  for (const { draws } of drawersOf(journal)) {
+export function forgetPooled(current: Try): void {
+  if (!hasChanges(current)) return;
+  for (const { draws } of drawersOf(current.journal)) {
     if (!draws || draws.precedesChanges) continue;
     const { sources, values } = draws;
     const counts = new Map<string, number>();

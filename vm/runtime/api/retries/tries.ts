@@ -10,7 +10,7 @@ import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { undoing } from "./cancellations.ts";
-import { hasChanges, keepChanges, noteChanges, undoChanges } from "./changes.ts";
+import { keepChanges, noteChanges, undoChanges } from "./changes.ts";
 import { forgetPooled } from "./draws.ts";
 import { hasUnansweredWrite } from "./effects.ts";
 import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
@@ -323,7 +323,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       const given = await recover(current, restarts > RESTARTS_MAX ? "transient" : verdict, error);
       if (given) return given[0];
       followsUndo = await undoChanges(current);
-      if (hasChanges(current)) forgetPooled(journal);
+      forgetPooled(current);
       if (mayRepeat && (current.changedAt || current.hasUndoLog)) current.changedAt = undefined;
     } catch (error) {
       if (current.end && isCancellation(error)) noteInterruption(current);

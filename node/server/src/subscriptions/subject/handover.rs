@@ -18,7 +18,7 @@ use super::source::{Role, Source, SubjectError};
 
 const MESSAGE_BYTES_MAX: usize = 4 << 10;
 const REQUEST_DEADLINE: Duration = Duration::from_secs(1);
-/// How long the reader looks for a message on which both agree, in propagation times. The first may pass before it can be found.
+/// How long the reader looks for a message on which both agree, in propagation times. There may be none during the first.
 const AGREEMENT_PROPAGATIONS: u32 = 3;
 const COMPARE_EVERY: Duration = Duration::from_millis(20);
 /// How often a reader that commits its backlog asks the successor to keep waiting.
@@ -51,7 +51,7 @@ pub(super) struct Successor {
     count: usize,
 }
 
-/// What a successor begins with.
+/// The initial state of a successor.
 pub(super) struct Succession<'a> {
     pub(super) predecessor: ReaderEpoch,
     pub(super) pings: Subscription,
