@@ -1,7 +1,7 @@
 //! A blocking JSON client for one node. Only connection failures are errors; every HTTP status is a response.
 //!
-//! Like the SDKs, it gives messages and starts an idempotency key, and repeats a request while the cluster is
-//! unavailable. The methods that start with `try_` send a request once and unchanged.
+//! Like the SDKs, it gives messages and starts an idempotency key, repeats a request while the cluster is unavailable, and
+//! follows the redirect of an unsecured node. The methods that start with `try_` only do the last.
 
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
@@ -57,6 +57,7 @@ impl HttpClient {
     pub fn with_deadline(url: &str, deadline: Duration) -> Self {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
+            .max_redirects(0)
             .timeout_connect(Some(Duration::from_secs(2).min(deadline)))
             .timeout_global(Some(deadline))
             .build();
@@ -138,9 +139,21 @@ impl HttpClient {
         headers: &[(&str, &str)],
         body: &str,
     ) -> Result<Response, ureq::Error> {
-        let mut request = ureq::http::Request::builder()
-            .method(method)
-            .uri(format!("{}{path}", self.url));
+        let response = self.send(method, &format!("{}{path}", self.url), headers, body)?;
+        match response.headers.iter().find(|(name, _)| name == "location") {
+            Some((_, url)) if response.status == 307 => self.send(method, url, headers, body),
+            _ => Ok(response),
+        }
+    }
+
+    fn send(
+        &self,
+        method: &str,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: &str,
+    ) -> Result<Response, ureq::Error> {
+        let mut request = ureq::http::Request::builder().method(method).uri(url);
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -165,7 +178,7 @@ impl HttpClient {
         if let Some(id) = last_event_id {
             request = request.header("Last-Event-ID", id);
         }
-        let mut response = request.call().unwrap();
+        let mut response = request.config().max_redirects(1).build().call().unwrap();
         assert_eq!(response.status(), 200, "{path} as a stream");
         let lines = BufReader::new(response.body_mut().as_reader()).lines();
         let (mut events, mut id, mut data) = (Vec::new(), String::new(), String::new());

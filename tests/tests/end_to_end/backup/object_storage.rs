@@ -389,9 +389,12 @@ fn scheduled_incremental_backups_keep_their_base_and_are_restored() {
     thread::scope(|scope| {
         let _stopping = StopOnDrop(&stop);
         scope.spawn(|| transfers.give(0, &url, &stop));
+        until("a transfer", TIMEOUT, || {
+            sums(&old[0]).filter(|it| it.got > 0)
+        });
         await_backup(&old[0]);
     });
-    assert!(await_settled(&old[0]).got > 0);
+    await_settled(&old[0]);
     let before = balances(&old[0]);
     await_backup(&old[0]);
     let is_incremental = |name: &String| name.ends_with(".incremental.backup.age");

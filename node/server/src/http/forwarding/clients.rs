@@ -74,9 +74,10 @@ pub(super) async fn is_isolated(client: SocketAddr, node: SocketAddr) -> bool {
 /// Returns `None` if the process or the sockets are hidden.
 fn examine(client: Socket) -> Option<Verdict> {
     let began = Instant::now();
+    // The sockets come first. One that is newer than the reading of its process would seem to have a hidden holder.
+    let network = Network::of(&sockets::tcp().ok()?);
     let mut processes = Processes::list();
     let own_sockets = processes.holder_of(client.inode)?.sockets.clone();
-    let network = Network::of(&sockets::tcp().ok()?);
     Some(Verdict {
         began,
         sockets: own_sockets,

@@ -54,7 +54,9 @@ pub(super) fn find(local: SocketAddr, remote: SocketAddr) -> Result<Socket, Errn
     let mut reply = [0; 512];
     // The kernel has answered within `ask`.
     rustix::net::recv(&channel, &mut reply[..], RecvFlags::DONTWAIT)?;
-    parse(&reply)?.ok_or(Errno::NOENT)
+    // If the connection has ended, the kernel describes the listener at `local` instead.
+    let connected = parse(&reply)?.filter(|it| it.remote.is_some());
+    connected.ok_or(Errno::NOENT)
 }
 
 /// Lists the TCP sockets. This can take milliseconds.
@@ -170,4 +172,22 @@ fn parse(reply: &[u8]) -> Result<Option<Socket>, Errno> {
         inode: u32::from_ne_bytes(field(reply, INODE_AT)?),
     };
     Ok((socket.inode != 0).then_some(socket))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    #[test]
+    fn a_listener_is_not_taken_for_a_connection() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let server = listener.local_addr().unwrap();
+        let _connection = TcpStream::connect(server).unwrap();
+        let (_accepted, client) = listener.accept().unwrap();
+        assert_eq!(find(server, client).unwrap().remote, Some(client));
+        let stranger = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
+        assert_eq!(find(server, stranger).err(), Some(Errno::NOENT));
+    }
 }
