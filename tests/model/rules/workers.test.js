@@ -23,9 +23,36 @@ describe("a write that may have been performed", () => {
     expect([endOf(worker), requests.length, effects(requests, "issues")]).toEqual(["completed", 2, 1]);
   });
 
-  test.each([429, 503, 408])("is resent after status %i", async status => {
+  test.each([[429, 0], [503, 1], [408, 1]])("is resent after status %i, with %i reports", async (status, reports) => {
     const { worker, requests } = await run(Report, "plain", [status]);
-    expect([endOf(worker), requests.length]).toEqual(["completed", 2]);
+    expect([endOf(worker), requests.length, worker.unresolved.length]).toEqual(["completed", 2, reports]);
+  });
+
+  test.each([
+    { body: "upstream connect error or disconnect/reset before headers" },
+    { body: "<html><h1>Backend fetch failed</h1></html>" },
+    { body: "{}", headers: { via: "1.1 router" } },
+    { body: "", headers: { "proxy-status": "gateway; error=connection_terminated" } },
+  ])("stops at the 503 of a proxy: $body", async answer => {
+    for (const form of ["plain", "caught"]) {
+      const worker = new Report({ input: form });
+      await worker.answer("Http", () => ({ status: 503, ...answer }));
+      await worker.advance("1h");
+      expect([worker.error.code, worker.emitted.length]).toEqual(["E0362", 1]);
+    }
+  });
+
+  test("stops at a 503 that has taken as long as a gateway's timeout", async () => {
+    const worker = new Report({ input: "plain" });
+    await worker.advance("29s");
+    await worker.answer("Http", () => ({ status: 503, body: "{}" }));
+    await worker.advance("1h");
+    expect([worker.error.code, worker.emitted.length]).toEqual(["E0362", 1]);
+  });
+
+  test("stops at any 503 of a host that is declared not to be idempotent", async () => {
+    const { worker, requests } = await run(Report, "refused", [503]);
+    expect([worker.error.code, requests.length]).toEqual(["E0362", 1]);
   });
 
   test("gives way to `otherwise`, and is reported", async () => {

@@ -31,6 +31,10 @@ const STATUSES: Record<number, [first: Meaning, resent: Meaning]> = {
   501: ["refused", "inconclusive"],
 };
 
+/** The transient statuses with which a receiver says that it has not begun the work. */
+export const NOT_BEGUN = [408, 425, 503];
+/** A receiver turns a request away at once. The timeouts of gateways are longer than this. */
+const PROMPT_MS = 5000;
 /** The statuses with which a receiver says that there is nothing left to delete or undo. */
 export const GONE = [404, 410];
 /** The statuses that a resend gets because the first attempt has changed the resource. */
@@ -63,6 +67,16 @@ export function asksForRetry({ status, headers }: Message): boolean {
   const asks = ([name, value]: [string, unknown]): boolean =>
     name === "retry-after" ? (status as number) < 500 : name.endsWith("-should-retry") && value === "true";
   return Object.entries(headers ?? {}).some(asks);
+}
+
+/**
+ * Returns whether a failure may be the work of a proxy, which also answers 503 or 408 when it loses a request that it has passed on.
+ * A proxy names itself, sends an error page, or has waited for its timeout.
+ */
+export function mayBeFromProxy(answer: Message, elapsed: number): boolean {
+  const headers = (answer.headers ?? {}) as Message;
+  const isPage = answer.base64 !== undefined || !/^\s*(\{|null$|$)/.test(bodyOf(answer));
+  return isPage || elapsed > PROMPT_MS || headers.via !== undefined || headers["proxy-status"] !== undefined;
 }
 
 export function isDeclinedPayment(answer: Message): boolean {

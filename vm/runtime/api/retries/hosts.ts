@@ -45,6 +45,11 @@ export function isRepeatable(request: Request): boolean {
   return knownSafety(request) === true;
 }
 
+/** Returns whether the author wants to decide about every repetition. */
+export function mustAsk(request: Request): boolean {
+  return knownSafety(request) === false;
+}
+
 /** Returns the host whose declaration would decide whether a write is repeatable. */
 export function undeclaredHostOf(request: Request): string | undefined {
   return knownSafety(request) === undefined ? hostOf(request) : undefined;

@@ -232,6 +232,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   hash?: number;
   /** Whether it may be resent although its receiver may ignore keys: a package repeated it, or the last attempt was rejected unprocessed. */
   hasConsent?: boolean;
+  /** The status with which the receiver has last said that it had not begun the work. */
+  trustedStatus?: number;
   /** Set between the resume of a run that had stopped at its answer, and the next delivery of that answer. */
   resume?: { decision: Decision | undefined };
   /** Whether it is resent because the run has been resumed after its refusal. */
@@ -276,7 +278,7 @@ export interface Unknown {
   outcome?: Outcome;
   /** The reason that a resend cannot settle it. */
   obstacle?: string;
-  /** Whether each attempt was rejected unprocessed, as with status 503. Only a proxy returns such a status after an effect. */
+  /** Whether each attempt was rejected unprocessed, as with the receiver's own status 503. */
   isTurnedAway?: boolean;
 }
 

@@ -12,12 +12,12 @@ import type { Decision } from "../operator.ts";
 import { option } from "../options.ts";
 import type { ErrorKind, Message, Outcome } from "../records.ts";
 import {
-  ALREADY_CHANGED, GONE, NOT_SENT, asksForRetry, isAboutKey, isDeclinedPayment, isKeySpent, isRedirected, isServiceRefusal, isStoredReplay,
-  isThrottled, meaningOf, retryAfterOf,
+  ALREADY_CHANGED, GONE, NOT_BEGUN, NOT_SENT, asksForRetry, isAboutKey, isDeclinedPayment, isKeySpent, isRedirected, isServiceRefusal,
+  isStoredReplay, isThrottled, mayBeFromProxy, meaningOf, retryAfterOf,
 } from "../statuses.ts";
 import type { Meaning } from "../statuses.ts";
 import { scheduler } from "../tasks.ts";
-import { isRepeatable } from "./hosts.ts";
+import { isRepeatable, mustAsk, undeclaredHostOf } from "./hosts.ts";
 import type { Open, Request, State, Unknown, Unsent } from "./records.ts";
 
 const KINDS: Record<Meaning, ErrorKind | undefined> = {
@@ -28,9 +28,6 @@ const KINDS: Record<Meaning, ErrorKind | undefined> = {
   transient: "transient",
   inconclusive: "transient",
 };
-
-/** The transient statuses with which a server reports that it has not begun the work. */
-const TURNED_AWAY = [408, 425, 503];
 
 export const NEW: State = Object.freeze({ is: "unsent" });
 
@@ -99,6 +96,12 @@ function describeObstacle({ status, value }: Outcome): string {
   return `a resend got status ${status}, which says nothing about the first request`;
 }
 
+function hasNotBegun(request: Request, { startedAt }: Open, answer: Message): boolean {
+  if (!NOT_BEGUN.includes(answer.status as number)) return false;
+  if (request.type !== "http") return true;
+  return !mustAsk(request) && !mayBeFromProxy(answer, Date.now() - ((answer.sentAt as number | undefined) ?? startedAt));
+}
+
 function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value: unknown, isThrown: boolean): State {
   const answer = (value ?? {}) as Message;
   const status = typeof answer.status === "number" ? answer.status : undefined;
@@ -121,12 +124,20 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
   }
   const isRedirect = isRedirected(request.outgoing!.message as Message, answer);
   // The consent to an attempt lasts until one may have been performed.
-  request.hasConsent = !isRedirect && (meaning !== "transient" || TURNED_AWAY.includes(status!) || asksForRetry(answer));
+  request.hasConsent = !isRedirect && (meaning !== "transient" || hasNotBegun(request, open, answer) || asksForRetry(answer));
   // An attempt without an effect clears no earlier doubt.
   const hadEarlierAttempt = before.is === "unknown" || answer.repeated === true;
   if (meaning !== "transient" && !hadEarlierAttempt && !isRedirect) return { is: "unsent", outcome };
+  if (meaning === "transient" && request.hasConsent && !asksForRetry(answer)) request.trustedStatus = status;
   const isTurnedAway = request.hasConsent && (before.is === "unknown" ? before.isTurnedAway : answer.repeated !== true);
   return { is: "unknown", since, outcome, isTurnedAway };
+}
+
+/** Nothing but the receiver's word rules out a duplicate on a host that may ignore keys. */
+function reportTrustedStatus(request: Request): void {
+  if (undeclaredHostOf(request) === undefined) return;
+  const detail = `${request.kind} was resent after status ${request.trustedStatus}, so its host has it twice if that status was false; declare the host`;
+  scheduler("report", "ambiguous", labelOf(request.step), detail);
 }
 
 export function beginAttempt(request: Request, call: Promise<unknown>, end: Promise<void>): void {
@@ -141,6 +152,7 @@ export function endAttempt(request: Request, open: Open, value: unknown, isThrow
   if (meaning === "success") {
     const since = open.before.is === "unknown" ? open.before.since : open.startedAt;
     request.state = { is: "answered", since, outcome: { value, isThrown }, parts: open.parts };
+    if (request.trustedStatus !== undefined && open.before.is === "unknown") reportTrustedStatus(request);
   } else {
     request.state = stateAfterFailure(request, open, meaning, value, isThrown);
   }
