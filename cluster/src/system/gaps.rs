@@ -31,6 +31,8 @@ pub enum GapCause {
     Deleted,
     /// A stream was recreated, or has lost its end.
     Replaced,
+    /// Equal messages arrived during a handover, so the two readers may have mistaken one for another.
+    EqualMessages,
 }
 
 /// A period in which a worker may have lost messages. The worker, the subject, the cause and the start identify it.

@@ -172,6 +172,9 @@ fn describe(gap: &SubjectGap) -> String {
         GapCause::Ended => "they were still waiting when their node had to stop reading",
         GapCause::Deleted => "the stream had deleted them before they were read",
         GapCause::Replaced => "the stream was recreated, or has lost its latest messages",
+        GapCause::EqualMessages => {
+            "equal messages arrived while another node took over, so one may also have been repeated"
+        }
     };
     format!(
         "{} {loss} of `{}` between {} and {}: {cause}",

@@ -22,6 +22,8 @@ pub(super) struct Subjects {
     gaps: Arc<GapRecorder>,
     timing: ReaderTiming,
     served: BTreeMap<Address, Served>,
+    /// The removed subscriptions, whose tasks may still watch their last readers.
+    removed: BTreeMap<Address, Served>,
     tasks: JoinSet<()>,
 }
 
@@ -43,6 +45,7 @@ impl Subjects {
             gaps: Arc::clone(gaps),
             timing,
             served: BTreeMap::new(),
+            removed: BTreeMap::new(),
             tasks: JoinSet::new(),
         }
     }
@@ -67,7 +70,12 @@ impl Subjects {
                 _ => Ending::Removal,
             };
             served.ending.send_replace(Some(ending));
+            if ending == Ending::Removal {
+                self.removed.insert(name, served);
+            }
         }
+        // The next reader of a subscription that has returned reports the same gap.
+        (self.removed).retain(|name, it| !it.ending.is_closed() && wanted(name).is_none());
         for name in plans.keys() {
             if let Some(subject) = wanted(name)
                 && !self.served.contains_key(name)
@@ -116,6 +124,7 @@ impl Subjects {
 
     /// Hands the subjects that this node reads over to other nodes.
     pub(super) async fn stop(mut self) {
+        self.removed.clear();
         for served in self.served.values() {
             served.ending.send_replace(Some(Ending::Stop));
         }

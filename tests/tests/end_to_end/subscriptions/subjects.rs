@@ -175,6 +175,42 @@ fn a_reader_that_hangs_is_replaced_and_its_gap_is_reported() {
 }
 
 #[test]
+fn a_reader_that_disappears_just_before_a_removal_leaves_a_gap() {
+    let mut cluster = Cluster::start(3, &Options::default());
+    cluster.deploy(&[("tally.js", TALLY)]);
+    let hung = reader(&cluster);
+    let other = (hung + 1) % 3;
+    cluster.nodes[hung].pause();
+    let source = TALLY.replace(r#", subscribe: "numbers""#, "");
+    let files = json!({ "files": [{ "name": "tally.js", "source": source }] });
+    until("the removal", TIMEOUT, || {
+        (cluster.nodes[other]
+            .http()
+            .post("/v1/programs", &files)
+            .status
+            == 200)
+            .then_some(())
+    });
+    await_report(&cluster.nodes[other], "no node was reading the subject");
+}
+
+#[test]
+fn a_handover_among_equal_messages_is_reported() {
+    let mut cluster = Cluster::start(3, &Options::default());
+    cluster.deploy(&[("tally.js", TALLY)]);
+    let stopped = reader(&cluster);
+    let mut client = NatsClient::connect(cluster.bus().port());
+    std::thread::scope(|scope| {
+        let stopping = scope.spawn(|| cluster.nodes[stopped].stop());
+        while !stopping.is_finished() {
+            publish(&mut client, 1);
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    });
+    await_report(&cluster.nodes[(stopped + 1) % 3], "may have lost messages");
+}
+
+#[test]
 fn each_kind_of_gap_is_reported_and_outlasts_a_restart() {
     let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[("tally.js", TALLY)]);

@@ -136,6 +136,10 @@ impl<'a> Delivery<'a> {
             if self.floor != before {
                 advanced_at = Instant::now();
             }
+            // No later reader would report the backlog of a removed subscription after a crash.
+            if let Some(first) = self.pending.front().filter(|_| cause == GapCause::Removed) {
+                self.source.report(cause, time_ms(first.message.mark), 0);
+            }
             if obstacle?.is_some() {
                 tokio::time::sleep(BACKOFF).await;
             }

@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use cluster::record::ReaderEpoch;
+use cluster::system::GapCause;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -111,6 +112,9 @@ pub(super) async fn prepare(
         if let Some(start) = agreement.confirm(start, started.elapsed()) {
             let count = summary.count;
             rest.truncate(start + count);
+            if digests.has_equal_messages() {
+                source.report(GapCause::EqualMessages, inlet.since_ms(), 0);
+            }
             return Ok(Successor { node, count });
         }
         tokio::time::sleep(COMPARE_EVERY).await;

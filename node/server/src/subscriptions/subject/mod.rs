@@ -20,7 +20,7 @@ use transport::{Address, BusError, SubscribeOptions};
 
 use super::feed::RETRY_DELAY;
 use crate::gateway::Gateway;
-use reader::Reader;
+use reader::{Reader, close_for_absent_reader};
 pub(super) use source::{Ending, Source};
 use source::{Role, SubjectError};
 pub use timing::ReaderTiming;
@@ -28,6 +28,8 @@ use vacancy::{PING_EVERY, await_vacancy, ping};
 
 /// A first reader that begins this soon is part of the deploy, which waits for it.
 const DEPLOY_WINDOW: Duration = Duration::from_secs(2);
+/// How long the reader of a removed subscription may take to end, and its shard to elect a leader.
+const LAST_READER_PATIENCE: Duration = Duration::from_secs(600);
 
 /// Since when a subscription exists.
 #[derive(Clone, Copy)]
@@ -73,7 +75,12 @@ pub(super) async fn serve(
         // A takeover or a handover that is cancelled midway leaves no reader, so the next one records a gap.
         let reader = tokio::select! {
             biased;
-            _ = await_ending(&mut ending) => return,
+            ended = await_ending(&mut ending) => {
+                if ended == Ending::Removal {
+                    watch_last_reader(&source, &mut ending).await;
+                }
+                return;
+            }
             reader = stand_by(&source, origin) => reader,
         };
         let error = match reader {
@@ -87,6 +94,24 @@ pub(super) async fn serve(
         if !matches!(error, SubjectError::Handover(_) | SubjectError::Replaced) {
             let _ = tokio::time::timeout(RETRY_DELAY, await_ending(&mut ending)).await;
         }
+    }
+}
+
+/// Outlasts the reader of a removed subscription, in case that crashes. The sender of `ending` is dropped if this is no longer needed.
+async fn watch_last_reader(source: &Source, ending: &mut watch::Receiver<Option<Ending>>) {
+    let work = async {
+        loop {
+            await_vacancy(source).await;
+            if close_for_absent_reader(source).await.is_ok() {
+                return;
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        _ = ending.changed() => {}
+        _ = tokio::time::timeout(LAST_READER_PATIENCE, work) => {}
     }
 }
 

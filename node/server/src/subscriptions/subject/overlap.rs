@@ -3,6 +3,7 @@
 //! Messages have no ids, so it compares their content. It ignores their order, in which two subscribers may differ if there are
 //! several publishers.
 
+use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -52,6 +53,14 @@ impl Digests {
             count,
             sum: self.0[count],
         }
+    }
+
+    /// Returns whether two messages are equal. One that is in flight to a node can then be hidden by the other.
+    pub(super) fn has_equal_messages(&self) -> bool {
+        let mut seen = HashSet::new();
+        let mut hashes =
+            (self.0.array_windows()).map(|[before, after]| after.wrapping_sub(*before));
+        !hashes.all(|hash| seen.insert(hash))
     }
 
     /// Returns the index at which the messages of `other` start, given that they end within `ends`. Returns `None` unless

@@ -42,6 +42,30 @@ async fn fence(source: &Source, earlier: ReaderEpoch) -> Result<StreamRecord, Su
     }
 }
 
+/// Records that the subscription has been removed, and that every loss of the reader of `last` is stored.
+async fn close(source: &Source, last: ReaderEpoch) -> Result<(), SubjectError> {
+    let closed = ReaderEpoch {
+        number: last.number + 1,
+        node: None,
+    };
+    delivery::open(source, closed).await.map(drop)
+}
+
+/// Reports the gap of a reader that has disappeared around the removal of its subscription, and so has no successor to do that.
+pub(super) async fn close_for_absent_reader(source: &Source) -> Result<(), SubjectError> {
+    let record = delivery::open(source, ReaderEpoch::default()).await?;
+    if record.epoch.node.is_none() {
+        return Ok(());
+    }
+    let last_ms = record.floor.map(|_| delivery::time_ms(last_mark(&record)));
+    let from_ms = last_ms.unwrap_or_else(|| source.now_ms());
+    source.report(GapCause::NoReader, from_ms, 0);
+    if source.store_gaps().await {
+        close(source, record.epoch).await?;
+    }
+    Ok(())
+}
+
 impl<'a> Reader<'a> {
     /// Begins without a handover. `unread_since_ms` returns the start of the gap, if there is one without an earlier reader.
     pub(super) async fn take_over(
@@ -185,13 +209,7 @@ impl Flow<'_> {
         match successor {
             Some(successor) if is_stored => successor.complete(source, epoch).await,
             Some(successor) => successor.abandon(source).await,
-            None if is_stored && ending == Ending::Removal => {
-                let closed = ReaderEpoch {
-                    number: epoch.number + 1,
-                    node: None,
-                };
-                delivery::open(source, closed).await.map(drop)
-            }
+            None if is_stored && ending == Ending::Removal => close(source, epoch).await,
             None => Ok(()),
         }
     }
