@@ -232,7 +232,7 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   hash?: number;
   /** Whether it may be resent although its receiver may ignore keys: a package repeated it, or the last attempt was rejected unprocessed. */
   hasConsent?: boolean;
-  /** The status with which the receiver has last said that it had not begun the work. */
+  /** The status with which the receiver has last said that it had not begun the work, or has asked for a retry. */
   trustedStatus?: number;
   /** Set between the resume of a run that had stopped at its answer, and the next delivery of that answer. */
   resume?: { decision: Decision | undefined };

@@ -96,10 +96,12 @@ function describeObstacle({ status, value }: Outcome): string {
   return `a resend got status ${status}, which says nothing about the first request`;
 }
 
-function hasNotBegun(request: Request, { startedAt }: Open, answer: Message): boolean {
+/** Returns whether a transient failure allows a resend, which then rests on the receiver's word alone. */
+function isTrusted(request: Request, { startedAt }: Open, answer: Message): boolean {
+  if (mustAsk(request)) return false;
+  if (asksForRetry(answer)) return true;
   if (!NOT_BEGUN.includes(answer.status as number)) return false;
-  if (request.type !== "http") return true;
-  return !mustAsk(request) && !mayBeFromProxy(answer, Date.now() - ((answer.sentAt as number | undefined) ?? startedAt));
+  return request.type !== "http" || !mayBeFromProxy(answer, Date.now() - ((answer.sentAt as number | undefined) ?? startedAt));
 }
 
 function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value: unknown, isThrown: boolean): State {
@@ -124,11 +126,11 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
   }
   const isRedirect = isRedirected(request.outgoing!.message as Message, answer);
   // The consent to an attempt lasts until one may have been performed.
-  request.hasConsent = !isRedirect && (meaning !== "transient" || hasNotBegun(request, open, answer) || asksForRetry(answer));
+  request.hasConsent = !isRedirect && (meaning !== "transient" || isTrusted(request, open, answer));
   // An attempt without an effect clears no earlier doubt.
   const hadEarlierAttempt = before.is === "unknown" || answer.repeated === true;
   if (meaning !== "transient" && !hadEarlierAttempt && !isRedirect) return { is: "unsent", outcome };
-  if (meaning === "transient" && request.hasConsent && !asksForRetry(answer)) request.trustedStatus = status;
+  if (meaning === "transient" && request.hasConsent) request.trustedStatus = status;
   const isTurnedAway = request.hasConsent && (before.is === "unknown" ? before.isTurnedAway : answer.repeated !== true);
   return { is: "unknown", since, outcome, isTurnedAway };
 }
