@@ -15,6 +15,8 @@ const ATTEMPT_HEADER = /retry|attempt|^amz-sdk-|(^|-)trace(-?id|-context)?$|^bag
 const CREDENTIAL_HEADER = /authorization$|(^|-)(token|api-?key)$|^cookie$/i;
 /** The grants of OAuth 2.0 that a client can repeat (RFC 6749 and RFC 7523). */
 const TOKEN_GRANT = /([\n?&]grant_type=|\n\{[^{]*"grant_type":")(client_credentials|refresh_token|urn[\w%:-]*jwt-bearer)/;
+/** The standard asks for a form. JSON with a grant type may also describe a client that the request creates, so its URL must fit too. */
+const TOKEN_URL = /^[^?]*(token[^/?]*|auth|access|login)\/?(\?|$)/i;
 
 export function digestOf(text: string): string {
   return runtime.encodeBase64(runtime.digest("SHA-256", runtime.encodeUtf8(text))).slice(0, 16);
@@ -71,7 +73,8 @@ export function isForToken(outgoing: Outgoing): boolean {
   if (outgoing.type !== "http") return false;
   const message = outgoing.message as Message;
   const isMentioned = (outgoing.text || bodyOf(message)).includes("grant_type") || String(message.url).includes("grant_type");
-  return isMentioned && TOKEN_GRANT.test(withText(outgoing).text);
+  const grant = isMentioned && TOKEN_GRANT.exec(withText(outgoing).text);
+  return grant ? !grant[1].includes("{") || TOKEN_URL.test(String(message.url)) : false;
 }
 
 export function isShortened({ text }: Outgoing): boolean {
