@@ -4,7 +4,7 @@
 // time: if a try makes another write from repeated values, `replan` makes the function start again with fresh ones.
 
 import { takeLoggedUuid } from "../stored.ts";
-import { countUse, isInThisTurn } from "../tasks.ts";
+import { countUse, isInThisTurn, scheduler } from "../tasks.ts";
 import type { Drawer, Draws, Freshness, Journal, Replay, Request, Try } from "./records.ts";
 import { hasSucceeded } from "./states.ts";
 
@@ -75,6 +75,8 @@ export function takeDraws(current: Try): Draws | undefined {
   if (!drawn) return undefined;
   drawn.position = ++current.journal.events;
   drawn.precedesChanges = !hasChanges(current);
+  // An SDK draws for its own requests, whereas a generator of ids returns its value to the script.
+  current.journal.hasOwnDraws ||= drawn.sources.some(source => !source.includes("@")) || scheduler("isInOwnCode");
   current.drawn = undefined;
   current.drawsLeft = DRAWS_MAX;
   if (!replay) return drawn;

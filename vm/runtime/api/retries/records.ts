@@ -61,6 +61,8 @@ export interface Journal {
   earlierOrphanings?: number;
   /** The reads whose answers an earlier try has missed, and that no later one has repeated: their quotes by their contents. */
   missedReads?: Map<string, string>;
+  /** Whether its function has got a time or a random value, which any later write may contain. */
+  hasOwnDraws?: boolean;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
   /** The location at which its latest try changed older data, until the author or an operator allows a repetition. */

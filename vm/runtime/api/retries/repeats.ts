@@ -124,7 +124,16 @@ function moveOlderHalf(writes: Writes): void {
 function remember(writes: Writes, request: Request, isPartOfFailure: boolean): void {
   const { step, kind, draws } = request;
   const isUnique = draws?.sources.some(source => !source.includes("@"));
-  const hash = isUnique ? hashOfPlace(step, kind) : isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!;
+  if (!isUnique) rememberHash(writes, step, isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!, isPartOfFailure);
+  // A value that was drawn before another request, by an outer step or by a package may or may not be in this write.
+  if (isUnique || hasOwnDraws(step)) rememberHash(writes, step, hashOfPlace(step, kind), isPartOfFailure);
+}
+
+function hasOwnDraws({ journal, caller }: Step): boolean {
+  return journal?.hasOwnDraws === true || (caller.step !== undefined && hasOwnDraws(caller.step));
+}
+
+function rememberHash(writes: Writes, step: Step, hash: number, isPartOfFailure: boolean): void {
   if (step.options.undo || step.caller.step || isPartOfFailure) (step.remembered ??= []).push(hash);
   addDone(writes, hash);
 }
