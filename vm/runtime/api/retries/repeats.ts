@@ -1,7 +1,7 @@
 // Once a step has failed, stops a write with which the script's reaction may repeat an effect.
 //
-// A step has failed if it has thrown, was cancelled, or has lost a race against a timer. Without such a failure, the script
-// would make the same writes on a perfect network, so they are its author's.
+// A step has failed if it has thrown, was cancelled, has lost a race against a timer, or has given up on its last request.
+// Without such a failure, the script would make the same writes on a perfect network, so they are its author's.
 
 import { labelOf } from "../operator.ts";
 import { lostCall } from "../races.ts";

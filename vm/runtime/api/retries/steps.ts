@@ -14,11 +14,12 @@ import { endsOtherSagas, mayHaveActed, sagaToUndo } from "./effects.ts";
 import { describeFailure } from "./identity.ts";
 import { newJournal } from "./journal.ts";
 import type { Journal, Request } from "./records.ts";
-import { forgetWrites, hasLostRace, noteFailedStep, noteWrite } from "./repeats.ts";
+import { forgetWrites, hasLostRace, noteFailedRoute, noteFailedStep, noteWrite } from "./repeats.ts";
 import { noteEnd, noteStart } from "./sharing.ts";
 import { applyDecision, hasSucceeded, isRefusedOrRejected, outcomeOf, recall, reopen, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
 import { runTries } from "./tries.ts";
+import { isMissed } from "./waits.ts";
 
 function abandonInner({ steps }: Journal): void {
   // The saga settles a step that has an undo.
@@ -53,6 +54,11 @@ function checkWrite(step: Step, journal: Journal, request: Request): void {
   reportDoubt(request);
 }
 
+/** A function can also report an outage by its result, as with `catch(() => null)` or a response with status 503. */
+function noteReturnedFailure({ caller }: Step, last: Request | undefined): void {
+  if (last && last.state.is !== "answered" && isMissed(last) && !isMissed(last, "aborted")) noteFailedRoute(caller.frame, last.kind);
+}
+
 function complete(step: Step, journal: Journal, value: unknown): void {
   let hasWrites = false;
   let hasEffect = false;
@@ -75,6 +81,7 @@ function complete(step: Step, journal: Journal, value: unknown): void {
   step.value = value;
   if (step.hasNoEffect) step.generation++;
   if (isLate) noteFailedStep(step, journal.requests);
+  else noteReturnedFailure(step, journal.requests.at(-1));
 }
 
 function hasReachedWrite({ journal, state }: Step): boolean {
