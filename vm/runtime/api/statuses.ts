@@ -47,6 +47,8 @@ export const DECLINED = /^(E-http-not-allowed|E-secret-(unknown|host|place))$/;
 /** The error codes with which AWS and Google throttle under status 400 or 403. */
 const THROTTLING_CODE = /^(Throttl|ProvisionedThroughputExceeded|Request(LimitExceeded|Throttled)|TooManyRequests|(userR|r)ateLimitExceeded)/;
 const CODE_IN_BODY = /(?:"(?:__type|reason)":\s*"(?:[\w.]*#)?|<Code>)(\w+)/;
+/** Some receivers list every field of an error, as in `"decline_code": null`. */
+const UNSET_FIELD = /"[\w-]*":\s*(null|false|""|\[\])/g;
 const REUSED_KEY = /idempotency_error|idempoten[^"]*(used|mismatch)/i;
 const REPLAY_HEADER = /^(x-)?idempoten(t|cy)-replayed$/i;
 
@@ -80,7 +82,8 @@ export function mayBeFromProxy(answer: Message, elapsed: number): boolean {
 }
 
 export function isDeclinedPayment(answer: Message): boolean {
-  return (answer.status as number) >= 400 && /declin/i.test(bodyOf(answer));
+  const status = answer.status as number;
+  return status >= 400 && meaningOf(status, false) !== "unauthorized" && /declin/i.test(bodyOf(answer).replace(UNSET_FIELD, ""));
 }
 
 /** Returns whether a refusal is about this request. Any other may be about a key, a balance or a limit, and so hit all runs. */
