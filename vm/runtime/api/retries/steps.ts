@@ -114,7 +114,7 @@ function interrupt(step: Step, error: unknown): void {
 }
 
 /**
- * A `finally` block that waits would otherwise carry the error into a turn that a resume cannot repeat. Returns the refused request if
+ * A `finally` block that waits would otherwise carry the error into a turn that a resume cannot repeat. Returns the request at which it was thrown if
  * the step's own function has already done that.
  */
 function stopIfUncaught({ caller, journal }: Step, error: unknown): Request | undefined {
@@ -125,18 +125,30 @@ function stopIfUncaught({ caller, journal }: Step, error: unknown): Request | un
   if (!(isAtRisk && scheduler("isUncaught", saga?.work ?? caller.frame.work)) && !endsOtherSagas(caller)) return undefined;
   if (stopAtAnswer(error, caller)) return undefined;
   const key = keyOfGuess(error, caller);
-  return journal!.requests.find(it => it.key === key && isRefusedOrRejected(it));
+  return journal!.requests.find(it => it.key === key && (isRefusedOrRejected(it) || hasSucceeded(it)));
 }
 
-/** Requests a decision on such a refusal instead of undoing a saga. Returns the step's error, unless its function must run again. */
+function isPerformed(request: Request): boolean {
+  return !request.isRead && hasSucceeded(request);
+}
+
+function describeCause(request: Request): string {
+  return hasSucceeded(request) ? `the answer of ${request.kind}` : describeFailure(request);
+}
+
+function describeResume(request: Request): string {
+  return `a resume runs its function again${isPerformed(request) ? " with the same answer, `--resend` sends the request again" : ""}`;
+}
+
+/** Requests a decision on such an answer instead of undoing a saga. Returns the step's error, unless its function must run again. */
 async function askAboutRefusal(step: Step, request: Request, error: unknown): Promise<unknown> {
-  const problem = `has thrown after ${describeFailure(request)}: ${messageOf(error)}; a resume runs its function again, and \`--fail REASON\` makes it final`;
+  const problem = `has thrown after ${describeCause(request)}: ${messageOf(error)}; ${describeResume(request)}, and \`--fail REASON\` makes it final`;
   try {
     const decision = await suspend(step, "E0361", problem);
     await commitDecision();
     if (decision?.action === "fail") return new FinalError(decision.message);
-    if (decision?.action === "answer") applyDecision(request, decision);
-    else reopen(request);
+    if (decision && (decision.action === "answer" || isPerformed(request))) applyDecision(request, decision);
+    else if (!isPerformed(request)) reopen(request);
     return undefined;
   } catch (cancellation) {
     return cancellation;
