@@ -14,7 +14,7 @@ import { noteReply, watchRaces } from "./races.ts";
 import type { CallOptions, Message, Outgoing, Step, Task } from "./records.ts";
 import { commandRisk, hasUndos, isLibraryKey, noteCommand, noteFailedRoute, request } from "./retries/index.ts";
 import { withOwnSecrets } from "./secrets.ts";
-import { currentTask, existingTask, nextRequestId, scheduler } from "./tasks.ts";
+import { currentTask, existingTask, nextRequestId, noteChange, scheduler } from "./tasks.ts";
 
 type Native = (...all: unknown[]) => Promise<unknown>;
 /** A reply has the facts of its call, because stored runs wait in `callWorker` without variables for them. */
@@ -180,7 +180,7 @@ export function emit(value: unknown): void {
   const task = existingTask() ?? (scheduler("earlierProgress") === undefined ? undefined : currentTask());
   const progress = task && progressOf(task.frame);
   if (progress && isEmittedBefore(progress, value)) return;
-  if (task?.attempt?.changedAt === null) task.attempt.changedAt = "its `emit`";
+  noteChange("its `emit`");
   nativeSend(scheduler("address", "outbox"), value);
 }
 

@@ -9,7 +9,7 @@
 import { misuse } from "./errors.ts";
 import { readOptions, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
-import { instanceId, scheduler } from "./tasks.ts";
+import { instanceId, noteChange, scheduler } from "./tasks.ts";
 
 const STATE = { as: "schedules" };
 /** The delay after which a time counts as missed, as for workflows. */
@@ -425,6 +425,7 @@ export const schedule = Object.freeze({
   set(given: string, options: object): void {
     if (typeof given !== "string" || given === "" || given === "__proto__") misuse("E0206", "`schedule.set` expects a name");
     const own = read(given, readOptions("schedule.set", options, [...TIMES, "timeZone", "method", "args", "overlap", "missed"])) as Schedule;
+    noteChange("its `schedule.set`");
     const all = open();
     const name = storedName(given);
     const old = find(name);
@@ -452,6 +453,7 @@ export const schedule = Object.freeze({
     if (own?.aliases?.some(alias => namesOf(alias).includes(given, 1))) return false;
     if (own?.timer) clearTimeout(own.timer);
     if (!own) return false;
+    noteChange("its `schedule.delete`");
     delete existing()![name];
     if (behind.has(name)) drainInOrder();
     return true;

@@ -19,6 +19,12 @@ export function existingTask(): Task | undefined {
   return task;
 }
 
+/** Records a change that the VM does not watch, because the runtime makes it. */
+export function noteChange(description: string): void {
+  const attempt = existingTask()?.attempt;
+  if (attempt?.changedAt === null) attempt.changedAt = description;
+}
+
 /** Returns the try that has started the running code, if its step has ended. */
 export function outlivedTry(): Task["attempt"] {
   const task = innermostTask() as Task | undefined;
