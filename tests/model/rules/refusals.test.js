@@ -1,0 +1,62 @@
+// An answer that may only mean an expired key does not undo a saga, however the code reads it.
+
+import { serve } from "../mocks.js";
+import { effects, endOf, paths } from "../runs.js";
+import { Trip } from "./refusals.js";
+
+/** The hotel gives this answer until the first stop. */
+async function book(form, answer) {
+  const worker = new Trip({ input: form });
+  let isRepaired = false;
+  await worker.answer("Audit", () => null);
+  const requests = await serve(worker, ({ path }) => (path === "hotels" && !isRepaired ? answer : 200));
+  await worker.advance("1m");
+  isRepaired = true;
+  return { worker, requests };
+}
+
+test.each([
+  ["plain", { status: 400, body: { error: "key expired", decline_code: null } }],
+  ["plain", { status: 400, body: { error: "key expired", declined: false } }],
+  ["bare", { status: 401, body: { error: "access declined" } }],
+  ["innerStep", 400],
+  ["batch", 400],
+])("a resume completes the trip once the key is renewed: %s, %j", async (form, answer) => {
+  const { worker, requests } = await book(form, answer);
+  expect([worker.status, paths(requests).includes("refunds")]).toEqual(["suspended", false]);
+  await worker.resume();
+  await worker.advance("1m");
+  expect([endOf(worker), paths(requests).filter(it => it !== "cars")]).toEqual(["completed", ["flights", "hotels", "hotels"]]);
+});
+
+test("an error under status 200 that is logged first does not refund the flight", async () => {
+  const { worker, requests } = await book("loggedBody", { body: { error: "token_expired" } });
+  expect([worker.status, paths(requests)]).toEqual(["suspended", ["flights", "hotels"]]);
+});
+
+test("a resume does not repeat such a write, and `--fail` undoes the saga", async () => {
+  const { worker, requests } = await book("loggedBody", { body: { error: "token_expired" } });
+  await worker.resume();
+  await worker.advance("1m");
+  expect([worker.status, paths(requests)]).toEqual(["suspended", ["flights", "hotels"]]);
+  await worker.resume({ fail: "no hotel" });
+  await worker.advance("1m");
+  expect([worker.status, paths(requests)]).toEqual(["failed", ["flights", "hotels", "refunds"]]);
+});
+
+test("`--resend` repeats such a write with a new key", async () => {
+  const { worker, requests } = await book("loggedBody", { body: { error: "token_expired" } });
+  // The second decision is about the log entry, which now has other contents.
+  for (const code of ["E0361", "E0364"]) {
+    expect(worker.error.code).toBe(code);
+    await worker.resume({ resend: true });
+    await worker.advance("1m");
+  }
+  expect([endOf(worker), paths(requests), effects(requests, "hotels")]).toEqual(["completed", ["flights", "hotels", "hotels"], 2]);
+});
+
+// The runtime cannot link an error that is made after a wait to a request outside steps.
+test.skip.each([400, 401])("status %i outside steps that is logged first does not refund the flight", async status => {
+  const { worker, requests } = await book("bareLogged", status);
+  expect([worker.status, paths(requests)]).toEqual(["suspended", ["flights", "hotels"]]);
+});

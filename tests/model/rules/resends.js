@@ -1,0 +1,55 @@
+import { service, sleep, step, workflow } from "troupe";
+import { pooledId, uniqueId } from "forge";
+import { get, post, soon } from "../client.js";
+
+const bank = service("Bank");
+const send = (path, body = {}) => fetch(`https://forge.example/${path}`, { method: "POST", body: JSON.stringify(body) });
+
+async function write(path, body) {
+  const response = await send(path, body);
+  if (!response.ok) throw new Error(`status ${response.status}`);
+}
+
+async function repeat(work) {
+  for (let round = 0; round < 3; round++) {
+    try {
+      return await work();
+    } catch {
+      await sleep("1s");
+    }
+  }
+}
+
+const WRITES = {
+  comment: () => step("comment", () => write("comments")),
+  loop: () => repeat(() => step("comment", () => write("comments"), { retry: false })),
+  connection: () => step("connect", () => write("connections", { name: "crm", grant_type: "client_credentials" })),
+  token: () => step("login", () => write("oauth/token", { grant_type: "client_credentials" })),
+  sms: () => step("sms", async () => void await fetch("https://sms.example/messages", { method: "POST" })),
+  fallback: () => step("charge", () => bank.charge(5), { idempotent: false, retry: false }).catch(() => post("charges")),
+};
+export const Write = workflow(form => WRITES[form]());
+
+const ship = () => step("ship", () => get("slow"), { timeout: "1s", retry: false });
+const charge = () => step("charge", () => post("charges"));
+const ROUNDS = {
+  timeBeforeRead: () => step("charge", async () => {
+    const at = Date.now();
+    await post("charges", { at, price: await get("price") });
+  }).then(ship),
+  idOfOuterStep: () => step("all", () => {
+    const id = crypto.randomUUID();
+    return step("charge", () => post("charges", { id }));
+  }).then(ship),
+  idOfPackage: () => step("charge", () => post("charges", { id: uniqueId() })).then(ship),
+  idOfPool: () => step("charge", () => post("charges", { id: pooledId() })).then(ship),
+  async caughtInside() {
+    await charge();
+    if (!(await step("look", () => get("slow", soon()).catch(() => null)))) throw new Error("no answer");
+  },
+  async returnedResponse() {
+    await charge();
+    if (!(await step("look", () => fetch("https://bank.example/busy"), { retry: false })).ok) throw new Error("no answer");
+  },
+};
+export const Loop = workflow(form => repeat(ROUNDS[form]));
