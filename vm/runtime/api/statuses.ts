@@ -47,6 +47,8 @@ export const DECLINED = /^(E-http-not-allowed|E-secret-(unknown|host|place))$/;
 /** The error codes with which AWS and Google throttle under status 400 or 403. */
 const THROTTLING_CODE = /^(Throttl|ProvisionedThroughputExceeded|Request(LimitExceeded|Throttled)|TooManyRequests|(userR|r)ateLimitExceeded)/;
 const CODE_IN_BODY = /(?:"(?:__type|reason)":\s*"(?:[\w.]*#)?|<Code>)(\w+)/;
+/** Some receivers list every field of an error, as in `"decline_code": null`. */
+const UNSET_FIELD = /"[\w-]*":\s*(null|false|""|\[\])/g;
 const REUSED_KEY = /idempotency_error|idempoten[^"]*(used|mismatch)/i;
 const REPLAY_HEADER = /^(x-)?idempoten(t|cy)-replayed$/i;
 
@@ -80,7 +82,8 @@ export function mayBeFromProxy(answer: Message, elapsed: number): boolean {
 }
 
 export function isDeclinedPayment(answer: Message): boolean {
-  return (answer.status as number) >= 400 && /declin/i.test(bodyOf(answer));
+  const status = answer.status as number;
+  return status >= 400 && meaningOf(status, false) !== "unauthorized" && /declin/i.test(bodyOf(answer).replace(UNSET_FIELD, ""));
 }
 
 /** Returns whether a refusal is about this request. Any other may be about a key, a balance or a limit, and so hit all runs. */
@@ -128,6 +131,8 @@ export function isServiceRefusal(error: Message): boolean {
 /** A server may redirect after it has performed a write, so the status of the later response says nothing about that. */
 export function isRedirected(message: Message, answer: Message): boolean {
   if (answer.status === undefined || typeof answer.url !== "string") return false;
+  // Only the URL of `fetch` is normalised, and the node replaces a secret in it.
+  if (message.standard && !String(message.url).includes("troupe_secret_")) return message.url !== answer.url;
   const [sent, received] = [String(message.url), answer.url].map(url => url.split("?", 1)[0].replace(/\/$/, ""));
   return sent !== received && !sent.includes("troupe_secret_");
 }

@@ -61,6 +61,8 @@ export interface Journal {
   earlierOrphanings?: number;
   /** The reads whose answers an earlier try has missed, and that no later one has repeated: their quotes by their contents. */
   missedReads?: Map<string, string>;
+  /** Whether its function has got a time or a random value, which any later write may contain. */
+  hasOwnDraws?: boolean;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
   /** The location at which its latest try changed older data, until the author or an operator allows a repetition. */
@@ -232,7 +234,7 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   hash?: number;
   /** Whether it may be resent although its receiver may ignore keys: a package repeated it, or the last attempt was rejected unprocessed. */
   hasConsent?: boolean;
-  /** The status with which the receiver has last said that it had not begun the work. */
+  /** The status with which the receiver has last said that it had not begun the work, or has asked for a retry. */
   trustedStatus?: number;
   /** Set between the resume of a run that had stopped at its answer, and the next delivery of that answer. */
   resume?: { decision: Decision | undefined };

@@ -1,7 +1,7 @@
 // Once a step has failed, stops a write with which the script's reaction may repeat an effect.
 //
-// A step has failed if it has thrown, was cancelled, or has lost a race against a timer. Without such a failure, the script
-// would make the same writes on a perfect network, so they are its author's.
+// A step has failed if it has thrown, was cancelled, has lost a race against a timer, or has given up on its last request.
+// Without such a failure, the script would make the same writes on a perfect network, so they are its author's.
 
 import { labelOf } from "../operator.ts";
 import { lostCall } from "../races.ts";
@@ -124,7 +124,16 @@ function moveOlderHalf(writes: Writes): void {
 function remember(writes: Writes, request: Request, isPartOfFailure: boolean): void {
   const { step, kind, draws } = request;
   const isUnique = draws?.sources.some(source => !source.includes("@"));
-  const hash = isUnique ? hashOfPlace(step, kind) : isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!;
+  if (!isUnique) rememberHash(writes, step, isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!, isPartOfFailure);
+  // A value that was drawn before another request, by an outer step or by a package may or may not be in this write.
+  if (isUnique || hasOwnDraws(step)) rememberHash(writes, step, hashOfPlace(step, kind), isPartOfFailure);
+}
+
+function hasOwnDraws({ journal, caller }: Step): boolean {
+  return journal?.hasOwnDraws === true || (caller.step !== undefined && hasOwnDraws(caller.step));
+}
+
+function rememberHash(writes: Writes, step: Step, hash: number, isPartOfFailure: boolean): void {
   if (step.options.undo || step.caller.step || isPartOfFailure) (step.remembered ??= []).push(hash);
   addDone(writes, hash);
 }
@@ -242,8 +251,8 @@ export function continueDoubt(request: Request): boolean {
   const isEqual = (it: Request): boolean => it.state.is !== "open" && it.hash === request.hash && hasEqualHeaders(it, request);
   const earlier = options.repeat || options.key !== undefined ? undefined : takeDoubt(caller.frame, isEqual);
   if (!earlier) return false;
-  const { key, firstKey, state, isReported, hasConsent } = earlier;
-  Object.assign(request, { key, firstKey, state, isReported, hasConsent });
+  const { key, firstKey, state, isReported, hasConsent, trustedStatus } = earlier;
+  Object.assign(request, { key, firstKey, state, isReported, hasConsent, trustedStatus });
   return true;
 }
 

@@ -14,11 +14,12 @@ import { endsOtherSagas, mayHaveActed, sagaToUndo } from "./effects.ts";
 import { describeFailure } from "./identity.ts";
 import { newJournal } from "./journal.ts";
 import type { Journal, Request } from "./records.ts";
-import { forgetWrites, hasLostRace, noteFailedStep, noteWrite } from "./repeats.ts";
+import { forgetWrites, hasLostRace, noteFailedRoute, noteFailedStep, noteWrite } from "./repeats.ts";
 import { noteEnd, noteStart } from "./sharing.ts";
 import { applyDecision, hasSucceeded, isRefusedOrRejected, outcomeOf, recall, reopen, reportDoubt } from "./states.ts";
 import { restore } from "./storage.ts";
 import { runTries } from "./tries.ts";
+import { isMissed } from "./waits.ts";
 
 function abandonInner({ steps }: Journal): void {
   // The saga settles a step that has an undo.
@@ -53,6 +54,11 @@ function checkWrite(step: Step, journal: Journal, request: Request): void {
   reportDoubt(request);
 }
 
+/** A function can also report an outage by its result, as with `catch(() => null)` or a response with status 503. */
+function noteReturnedFailure({ caller }: Step, last: Request | undefined): void {
+  if (last && last.state.is !== "answered" && isMissed(last) && !isMissed(last, "aborted")) noteFailedRoute(caller.frame, last.kind);
+}
+
 function complete(step: Step, journal: Journal, value: unknown): void {
   let hasWrites = false;
   let hasEffect = false;
@@ -75,6 +81,7 @@ function complete(step: Step, journal: Journal, value: unknown): void {
   step.value = value;
   if (step.hasNoEffect) step.generation++;
   if (isLate) noteFailedStep(step, journal.requests);
+  else noteReturnedFailure(step, journal.requests.at(-1));
 }
 
 function hasReachedWrite({ journal, state }: Step): boolean {
@@ -107,7 +114,7 @@ function interrupt(step: Step, error: unknown): void {
 }
 
 /**
- * A `finally` block that waits would otherwise carry the error into a turn that a resume cannot repeat. Returns the refused request if
+ * A `finally` block that waits would otherwise carry the error into a turn that a resume cannot repeat. Returns the request at which it was thrown if
  * the step's own function has already done that.
  */
 function stopIfUncaught({ caller, journal }: Step, error: unknown): Request | undefined {
@@ -118,18 +125,30 @@ function stopIfUncaught({ caller, journal }: Step, error: unknown): Request | un
   if (!(isAtRisk && scheduler("isUncaught", saga?.work ?? caller.frame.work)) && !endsOtherSagas(caller)) return undefined;
   if (stopAtAnswer(error, caller)) return undefined;
   const key = keyOfGuess(error, caller);
-  return journal!.requests.find(it => it.key === key && isRefusedOrRejected(it));
+  return journal!.requests.find(it => it.key === key && (isRefusedOrRejected(it) || hasSucceeded(it)));
 }
 
-/** Requests a decision on such a refusal instead of undoing a saga. Returns the step's error, unless its function must run again. */
+function isPerformed(request: Request): boolean {
+  return !request.isRead && hasSucceeded(request);
+}
+
+function describeCause(request: Request): string {
+  return hasSucceeded(request) ? `the answer of ${request.kind}` : describeFailure(request);
+}
+
+function describeResume(request: Request): string {
+  return `a resume runs its function again${isPerformed(request) ? " with the same answer, `--resend` sends the request again" : ""}`;
+}
+
+/** Requests a decision on such an answer instead of undoing a saga. Returns the step's error, unless its function must run again. */
 async function askAboutRefusal(step: Step, request: Request, error: unknown): Promise<unknown> {
-  const problem = `has thrown after ${describeFailure(request)}: ${messageOf(error)}; a resume runs its function again, and \`--fail REASON\` makes it final`;
+  const problem = `has thrown after ${describeCause(request)}: ${messageOf(error)}; ${describeResume(request)}, and \`--fail REASON\` makes it final`;
   try {
     const decision = await suspend(step, "E0361", problem);
     await commitDecision();
     if (decision?.action === "fail") return new FinalError(decision.message);
-    if (decision?.action === "answer") applyDecision(request, decision);
-    else reopen(request);
+    if (decision && (decision.action === "answer" || isPerformed(request))) applyDecision(request, decision);
+    else if (!isPerformed(request)) reopen(request);
     return undefined;
   } catch (cancellation) {
     return cancellation;
