@@ -35,7 +35,7 @@ VARIANTS: dict[str, dict[str, Any]] = {
         "tls": {"enabled": True, "issuerRef": {"kind": "ClusterIssuer", "name": "internal"}},
         "ingress": {"enabled": True, "host": "troupe.example.com", "className": "main", "tlsSecret": "public"},
         "monitoring": MONITORING,
-        "backup": {"to": "s3://backups/shop", "schedule": "0 * * * *"},
+        "backup": {"to": "s3://backups/shop", "schedule": "0 * * * *", "recipients": ["none"]},
         "restore": {"from": "s3://backups/old", "identity": {"name": "backup-key"}},
         "s3": {"existingSecret": "s3", "region": "eu-west-1"},
         "spread": {"hosts": "preferred", "zones": "required"},

@@ -33,6 +33,7 @@ WRONG_VALUES = [
     ({**SECURED, "backup": {"to": "backups/shop"}}, "/backup/to"),
     ({**SECURED, "backup": {"to": "s3://backups"}}, "set s3.existingSecret"),
     ({**SECURED, "restore": {"from": "s3://backups"}}, "set s3.existingSecret"),
+    ({**SECURED, "backup": {"to": "s3://backups"}, "s3": {"existingSecret": "s3"}}, "set backup.recipients"),
     ({**SECURED, "backup": {"recipients": ["age1abc"]}}, "set backup.to"),
     ({**SECURED, "backup": {"recipients": ["AGE-SECRET-KEY-1ABC"]}}, "/backup/recipients/0"),
     ({**SECURED, "persistence": {"size": "32"}}, "/persistence/size"),

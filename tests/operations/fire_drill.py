@@ -216,6 +216,7 @@ def run_drill(testbed: Testbed, troupe: Path) -> None:
         "http_allow": [service.address],
         "disk_reserve_mib": RESERVE_MIB,
         "backup_to": f"s3://{Bucket.NAME}/drill",
+        "backup_recipients": ["none"],
         "backup_schedule": f"{BACKUP_SECONDS}s",
     }
     with small_disks(testbed):

@@ -78,7 +78,7 @@ class Drill:
         return subprocess.run([cluster.troupe, *arguments, *url], capture_output=True, text=True, env=env, timeout=120)
 
     def back_up(self, url: str) -> None:
-        if (result := self.command("backup", "--to", url)).returncode != 0:
+        if (result := self.command("backup", "--to", url, "--recipient", "none")).returncode != 0:
             raise Failure(f"the backup to {url} failed: {result.stderr}")
 
     def place(self, orders: Sequence[int], delay: str | None, timeout: str) -> None:
@@ -169,6 +169,7 @@ def expire_scheduled_backups(drill: Drill) -> None:
     while cluster.nodes:
         cluster.nodes.pop().kill()
     settings = {"backup_to": f"{PREFIX}-scheduled", "backup_schedule": "1s", "backup_keep": 2}
+    settings["backup_recipients"] = ["none"]
     node = cluster.testbed.start_node("scheduled", [cluster.troupe], bucket.variables, **settings).await_ready()
     run(cluster.troupe, "deploy", SCRIPT, "--url", node.url)
     until("two scheduled backups to expire", lambda: bucket.events["deletion"] >= 2)

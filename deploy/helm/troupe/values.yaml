@@ -93,7 +93,7 @@ backup:
   # An interval, or a cron expression in UTC.
   schedule: 1h
   keep: 24
-  # The age public keys for which backups are encrypted.
+  # The age public keys for which backups are encrypted, or [none] for no encryption.
   recipients: []
 
 restore:

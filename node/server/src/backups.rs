@@ -42,6 +42,8 @@ struct State {
     /// Since when the cluster has been known to have programs. Before that, a backup would be empty.
     has_data_since_ms: Option<u64>,
     error: Option<String>,
+    /// Set once the bucket has shown that backups without a decision about encryption were taken before.
+    warning: Option<String>,
     failures: u64,
     /// The last full backup that this process has taken, with its signatures.
     base: Option<Arc<Contents>>,
@@ -91,6 +93,12 @@ impl ScheduledBackups {
     #[must_use]
     pub fn error(&self) -> Option<String> {
         self.state.lock().error.clone()
+    }
+
+    /// Returns a warning if the backups are not encrypted, and nobody has confirmed that.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        self.state.lock().warning.clone()
     }
 
     /// Returns the number of failed attempts.
@@ -152,6 +160,10 @@ impl ScheduledBackups {
         let mut backups = self.list(&owner).await?;
         if !gateway.groups().leads_system() {
             return Ok(());
+        }
+        if self.policy.recipients.is_undecided() && self.warning().is_none() {
+            let warning = self.bucket.check_undecided("backup_recipients").await?;
+            self.state.lock().warning = Some(warning);
         }
         if self.missed(1) > 0 {
             self.take(gateway, self.next_contents(&backups)?).await?;

@@ -205,7 +205,7 @@ pub struct NodeArguments {
     /// Make one in this many scheduled backups a full one, and the others incremental [default: 1]
     #[arg(long, env = "TROUPE_BACKUP_FULL_EVERY", value_name = "N")]
     pub backup_full_every: Option<u32>,
-    /// Encrypt scheduled backups for these age public keys
+    /// Encrypt scheduled backups for these age public keys; `none` confirms that they are not encrypted
     #[arg(
         long,
         env = "TROUPE_BACKUP_RECIPIENTS",

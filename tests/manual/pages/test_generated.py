@@ -50,7 +50,8 @@ def metrics(page):
     """Only a secured node with scheduled backups has all metrics."""
     bucket = Bucket(page.testbed)
     bucket.create()
-    cluster = Cluster(page.testbed, page.troupe, {"expect": 1, "backup_to": "s3://backups/shop"}, bucket.variables)
+    settings = {"expect": 1, "backup_to": "s3://backups/shop", "backup_recipients": ["none"]}
+    cluster = Cluster(page.testbed, page.troupe, settings, bucket.variables)
     scrape = until("the metrics", lambda: cluster.request(cluster.nodes[0], "GET", "/metrics")[1])
     expected = page.text.partition(START)[0] + START + table_of(scrape)
     if os.environ.get("TROUPE_UPDATE_CASES"):

@@ -58,6 +58,9 @@
 {{- if and $values.backup.recipients (not $values.backup.to) }}
 {{- fail "backup.recipients is set, but no backups are taken: set backup.to" }}
 {{- end }}
+{{- if and .Release.IsInstall $values.backup.to (not $values.backup.recipients) }}
+{{- fail "backups would not be encrypted: set backup.recipients to a public key from `age-keygen`, or to [none]" }}
+{{- end }}
 {{- if le (int $values.terminationGracePeriodSeconds) (int $values.shutdownDelaySeconds) }}
 {{- fail "terminationGracePeriodSeconds must exceed shutdownDelaySeconds, or nodes are killed before they hand over" }}
 {{- end }}

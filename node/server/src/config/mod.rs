@@ -119,7 +119,7 @@ pub struct Config {
     pub backup_keep: u32,
     /// One in this many scheduled backups is a full one, and the others are incremental.
     pub backup_full_every: u32,
-    /// The age public keys for which backups are encrypted. If empty, they are not encrypted.
+    /// The age public keys for which backups are encrypted, or `none`. A bucket needs one of the two for its first backup.
     pub backup_recipients: Vec<String>,
     /// The format of the node's log: `text` or `json`.
     pub log_format: LogFormat,

@@ -59,7 +59,7 @@ pub struct Bucket {
     /// The size of the largest backup seen, from which an upload chooses the size of its parts.
     pub(super) largest_bytes: Arc<AtomicU64>,
     pub(super) parts: Parts,
-    location: Location,
+    pub(super) location: Location,
 }
 
 impl Bucket {

@@ -9,13 +9,18 @@ use anyhow::{Context, anyhow, bail};
 
 const MAGIC: &[u8] = b"age-encryption.org/";
 const SECRET_KEY_PREFIX: &str = "AGE-SECRET-KEY-";
+const NO_ENCRYPTION: &str = "none";
 
 /// The public keys for which a backup is encrypted. If there are none, it is not encrypted.
 #[derive(Clone, Debug)]
-pub struct Recipients(Vec<x25519::Recipient>);
+pub struct Recipients {
+    keys: Vec<x25519::Recipient>,
+    /// Whether the operator has asked for no encryption, as opposed to saying nothing.
+    is_waived: bool,
+}
 
 impl Recipients {
-    /// Parses age public keys.
+    /// Parses age public keys, or the single word `none`.
     ///
     /// # Errors
     /// `E-backup-key` if one is invalid. The error never quotes a key, which could be a private one.
@@ -33,21 +38,25 @@ impl Recipients {
             };
             key.parse().map_err(invalid)
         };
+        let is_waived = keys == [NO_ENCRYPTION];
         let keys = keys
             .iter()
             .map(|key| key.trim())
-            .filter(|key| !key.is_empty());
-        (1..)
-            .zip(keys)
-            .map(parse)
-            .collect::<Result<_, _>>()
-            .map(Recipients)
+            .filter(|key| !key.is_empty() && !is_waived);
+        let keys = (1..).zip(keys).map(parse).collect::<Result<_, _>>()?;
+        Ok(Recipients { keys, is_waived })
+    }
+
+    /// Returns whether the operator has neither given a key nor waived encryption.
+    #[must_use]
+    pub fn is_undecided(&self) -> bool {
+        !self.encrypts() && !self.is_waived
     }
 
     /// Returns whether backups are encrypted.
     #[must_use]
     pub fn encrypts(&self) -> bool {
-        !self.0.is_empty()
+        !self.keys.is_empty()
     }
 
     /// Wraps a writer.
@@ -58,7 +67,7 @@ impl Recipients {
         if !self.encrypts() {
             return Ok(Encrypter::Plain(to));
         }
-        let recipients = self.0.iter().map(|key| key as &dyn age::Recipient);
+        let recipients = self.keys.iter().map(|key| key as &dyn age::Recipient);
         let encryptor = Encryptor::with_recipients(recipients).map_err(io::Error::other)?;
         encryptor.wrap_output(to).map(Encrypter::Age)
     }

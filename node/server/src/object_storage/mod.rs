@@ -2,6 +2,7 @@
 
 mod bucket;
 mod client;
+mod consent;
 mod contents;
 mod encryption;
 mod location;

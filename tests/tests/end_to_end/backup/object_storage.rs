@@ -272,7 +272,7 @@ fn pipes_and_broken_downloads(storage: &Storage, node: &Node) {
 
     // A download that cannot resume leaves no object.
     let broken = format!(
-        "troupe backup --url {} --to s3://backups/cut.backup",
+        "troupe backup --url {} --recipient none --to s3://backups/cut.backup",
         start_flaky_proxy(&node.url(), vec![2_000])
     );
     storage.run(&broken).expect_code(1);
@@ -293,7 +293,10 @@ fn the_newest_backup_is_selected(storage: &Storage, node: &Node) {
             .run("troupe restore --check s3://backups/mixed")
             .expect_code(0)
     };
-    take("mixed");
+    let first = format!("troupe backup --url {} --to s3://backups/mixed", node.url());
+    let refused = storage.run(&first).expect_code(1);
+    refused.reports(&["would not be encrypted", "--recipient"]);
+    take("mixed --recipient none");
     take("mixed/by-hand.backup");
     check().prints(&["mixed/by-hand.backup: complete"]);
     take("mixed");
@@ -360,7 +363,10 @@ fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
         let url = format!("s3://backups/{end}.backup");
         let upload = peak_kib(
             &storage,
-            &format!("troupe backup --url {} --to {url}", node.url()),
+            &format!(
+                "troupe backup --url {} --recipient none --to {url}",
+                node.url()
+            ),
         );
         let download = peak_kib(&storage, &format!("troupe restore --check {url} -o json"));
         let summary = storage
@@ -377,6 +383,36 @@ fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
         (0..2).all(|at| peaks[1][at] < peaks[0][at] * 3 / 2),
         "{peaks:?}"
     );
+}
+
+#[test]
+fn unencrypted_scheduled_backups_need_consent_only_in_a_new_bucket() {
+    let storage = Storage::start();
+    let arguments = ["--backup-to", PREFIX, "--backup-schedule", "1s"].map(str::to_owned);
+    let mut nodes = [Node::new(
+        "node",
+        &storage.directory.path().join("node"),
+        &arguments,
+    )];
+    nodes[0].variables = storage.server.variables();
+    start_all(&mut nodes);
+    let [node] = &nodes;
+    deploy(&storage, node, BANK);
+    let await_report = |words: &str| {
+        until(words, TIMEOUT, || {
+            let doctor = troupe(&["doctor", "--url", &node.url()]);
+            doctor.stdout.contains(words).then_some(())
+        });
+    };
+    await_report("would not be encrypted");
+    assert!(status(node)["latest"].is_null());
+    let earlier = format!(
+        "troupe backup --url {} --recipient none --to s3://backups/monday",
+        node.url()
+    );
+    storage.run(&earlier).expect_code(0);
+    await_backup(node);
+    await_report("are not encrypted");
 }
 
 #[test]

@@ -184,6 +184,10 @@ fn to_bucket(
             bucket.url(name)
         );
     }
+    if encoding.1.is_undecided() {
+        let warning = runtime.block_on(bucket.check_undecided("--recipient"))?;
+        eprintln!("warning: {warning}");
+    }
     let upload = || -> anyhow::Result<Summary> {
         let chunks = futures::stream::try_unfold(stream::open(client)?, |mut from| {
             let read = tokio::task::spawn_blocking(move || {

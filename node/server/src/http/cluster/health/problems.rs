@@ -62,7 +62,7 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
         }
         let seconds_left = encryption.as_ref().and_then(|one| one.seconds_left());
         problems.extend(seconds_left.and_then(of_certificate));
-        let failure = backups.as_ref().and_then(|backups| backups.error());
+        let failure = (backups.as_ref()).and_then(|it| it.error().or_else(|| it.warning()));
         problems.extend(failure.map(|text| Problem::warning("backup", text)));
         if let Some(all) = components {
             problems.extend(services.latest(&all.gateway));
