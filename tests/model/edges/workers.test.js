@@ -16,7 +16,7 @@ describe("an order is not undone by", () => {
     ["a bug after a handled 404 outside the step", Unconfigured, [200, 404]],
     ["a deadline after a handled 404", Deadline, [200, 404, SILENT]],
     ["a slow read after a handled 404", SlowRead, [200, 404, SILENT]],
-    ["the 404 of the page to which a write redirects", Order, [200, { status: 404, url: "https://bank.example/receipt" }]],
+    ["the 404 of the page to which a write redirects", Order, [200, { status: 404, followsWrite: true }]],
     ["a resend's 405", Order, [200, 504, 405]],
     ["a resend's 423", Order, [200, 504, 423]],
   ])("%s", async (_, Workflow, answers) => {

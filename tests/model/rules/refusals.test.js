@@ -55,8 +55,7 @@ test("`--resend` repeats such a write with a new key", async () => {
   expect([endOf(worker), paths(requests), effects(requests, "hotels")]).toEqual(["completed", ["flights", "hotels", "hotels"], 2]);
 });
 
-// The runtime cannot link an error that is made after a wait to a request outside steps.
-test.skip.each([400, 401])("status %i outside steps that is logged first does not refund the flight", async status => {
+test.each([400, 401])("status %i outside steps that is logged first does not refund the flight", async status => {
   const { worker, requests } = await book("bareLogged", status);
   expect([worker.status, paths(requests)]).toEqual(["suspended", ["flights", "hotels"]]);
 });

@@ -17,21 +17,19 @@ test("a function that runs again does not restore a schedule that another method
   expect(paths(requests)).toEqual(["welcome", "welcome", "welcome"]);
 });
 
-// The undo log restores a literal although the next try may wait long before it assigns it again.
-test.skip("a paid order stays paid while its step fetches a new token", async () => {
+test("a paid order stays paid while its step fetches a new token", async () => {
   const worker = new Order();
   const answers = { login: [{ body: { token: "first-token" } }], charges: [200], receipts: [503, 401] };
   await serve(worker, ({ path }) => answers[path].shift());
   expect(await worker.remote.paid()).toBe(true);
   await worker.advance("20s");
-  expect(await worker.remote.paid()).toBe(true);
+  expect([worker.status, worker.getState().isPaid]).toEqual(["suspended", true]);
 });
 
-// The VM does not record which older data a try has read.
-test.skip("a function that runs again does not take a later edit for published", async () => {
+test("a function that runs again does not take a later edit for published", async () => {
   const worker = new Page();
   await serve(worker, (_, count) => [200, 503, 401][count - 1] ?? 200);
   await worker.remote.edit();
   await worker.advance("1m");
-  expect(worker.result).not.toBe(2);
+  expect([worker.status, worker.error.message]).toEqual(["suspended", expect.stringContaining("another method may have changed")]);
 });

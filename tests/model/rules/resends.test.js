@@ -7,7 +7,7 @@ import { Loop, Write } from "./resends.js";
 const SHOULD_RETRY = { status: 500, headers: { "x-should-retry": "true" } };
 
 test.each([429, 503])("status %i of the page to which a write has led does not resend it", async status => {
-  const { worker, requests } = await run(Write, "comment", [{ status, url: "https://forge.example/comments?id=1" }]);
+  const { worker, requests } = await run(Write, "comment", [{ status, followsWrite: true }]);
   expect([worker.error?.code, requests.length]).toEqual(["E0362", 1]);
 });
 

@@ -196,6 +196,7 @@ impl HttpClient for Proxy {
             };
             Ok(HttpResponse {
                 status_text: None,
+                follows_write: false,
                 status,
                 url: request.url,
                 headers: Vec::new(),

@@ -200,6 +200,7 @@ impl HttpClient for Server {
             tokio::time::sleep(RESPONSE_TIME).await;
             Ok(HttpResponse {
                 status_text: None,
+                follows_write: false,
                 status,
                 url: request.url,
                 headers: Vec::new(),

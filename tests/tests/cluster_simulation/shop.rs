@@ -142,6 +142,7 @@ impl HttpClient for Bank {
             tokio::time::sleep(Duration::from_millis(RESPONSE_MS)).await;
             Ok(HttpResponse {
                 status_text: None,
+                follows_write: false,
                 status: 200,
                 url: request.url,
                 headers: Vec::new(),

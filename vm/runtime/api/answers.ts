@@ -62,8 +62,23 @@ export function noteEscape(request: Request, error: unknown, isFailure: boolean)
 /** Records the refusal of a request outside steps, at which no function of the runtime sees the script throw. */
 export function noteRefusal(request: Request): void {
   const escape = escapeAt(request, undefined, true);
-  if (!escape?.isGuess) return;
+  if (escape?.isGuess) beginRefusal(request.step.caller.frame, escape);
+}
+
+/** An empty answer, as to a log entry, explains no error. So one that follows it still belongs to the refusal that has caused its request. */
+export function continueRefusal(request: Request): void {
   const { frame } = request.step.caller;
+  const refusal = frame.refusals!.find(it => isBetween(request, it));
+  const { value } = answerOf(request)!;
+  const result = request.type === "http" ? (value as Message | null)?.body : value;
+  if (refusal && (result ?? "") === "") beginRefusal(frame, { ...refusal.escape });
+}
+
+function isBetween(made: unknown, { escape, end }: { escape: Escape; end?: object }): boolean {
+  return scheduler("isOlder", escape, made) && (end === undefined || scheduler("isOlder", made, end));
+}
+
+function beginRefusal(frame: Frame, escape: Escape): void {
   const refusal: NonNullable<Frame["refusals"]>[0] = { escape };
   frame.refusals = [refusal, ...(frame.refusals ?? []).slice(0, REFUSALS_MAX)];
   const close = (): void => void (refusal.end = {});
@@ -71,7 +86,6 @@ export function noteRefusal(request: Request): void {
 }
 
 function earlierRefusal(error: unknown, frame: Frame | undefined): Escape | undefined {
-  const isBetween = (made: unknown, { escape, end }: { escape: Escape; end?: object }): boolean => scheduler("isOlder", escape, made) && scheduler("isOlder", made, end);
   return isFinal(error) ? undefined : frame?.refusals?.find(it => isCausedBy(error, cause => isBetween(cause, it)))?.escape;
 }
 

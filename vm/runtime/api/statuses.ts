@@ -128,15 +128,6 @@ export function isServiceRefusal(error: Message): boolean {
   return isDefinite || error.value !== undefined;
 }
 
-/** A server may redirect after it has performed a write, so the status of the later response says nothing about that. */
-export function isRedirected(message: Message, answer: Message): boolean {
-  if (answer.status === undefined || typeof answer.url !== "string") return false;
-  // Only the URL of `fetch` is normalised, and the node replaces a secret in it.
-  if (message.standard && !String(message.url).includes("troupe_secret_")) return message.url !== answer.url;
-  const [sent, received] = [String(message.url), answer.url].map(url => url.split("?", 1)[0].replace(/\/$/, ""));
-  return sent !== received && !sent.includes("troupe_secret_");
-}
-
 export function retryAfterOf(answer: Message): number | undefined {
   if (typeof answer.retryAfter === "number") return answer.retryAfter;
   const header = (answer.headers as Message | undefined)?.["retry-after"];

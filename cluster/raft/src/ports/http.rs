@@ -60,6 +60,8 @@ pub struct HttpResponse {
     pub status_text: Option<String>,
     /// The final URL, after redirects.
     pub url: String,
+    /// Whether a write has led here by a redirect that does not repeat it. The status is then not that of the write.
+    pub follows_write: bool,
     /// The headers, with lower-case names. Repeated headers are joined with commas.
     pub headers: Vec<(String, String)>,
     /// The complete body.

@@ -198,6 +198,7 @@ impl HttpClient for RecordingClient {
         self.0.lock().unwrap().push(request);
         Box::pin(std::future::ready(Ok(HttpResponse {
             status_text: None,
+            follows_write: false,
             status: 201,
             url,
             headers: Vec::new(),

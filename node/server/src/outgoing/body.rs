@@ -133,6 +133,7 @@ fn head(url: &Url, parts: &hyper::http::response::Parts, options: ReadOptions) -
     HttpResponse {
         status: parts.status.as_u16(),
         status_text: reason.map(|reason| header_text(reason.as_bytes(), false)),
+        follows_write: false,
         url: url.to_string(),
         headers: joined(&parts.headers, options.is_standard),
         body: Bytes::new(),

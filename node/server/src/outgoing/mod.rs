@@ -165,13 +165,11 @@ impl OutgoingClient {
             };
             let Some((next, max)) = next else {
                 let reserve = |bytes| budget::reserve(&self.responses, bytes, deadline);
-                return body::read(
-                    &url,
-                    (response, pool),
-                    (request.response_bytes_max, options),
-                    reserve,
-                )
-                .await;
+                let limits = (request.response_bytes_max, options);
+                let received = body::read(&url, (response, pool), limits, reserve).await;
+                let (mut response, rest, reservation) = received.map_err(failed)?;
+                response.follows_write = may_have_written;
+                return Ok((response, rest, reservation));
             };
             redirects += 1;
             if redirects > max {

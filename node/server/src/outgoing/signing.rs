@@ -29,6 +29,7 @@ pub(super) fn answer(
     let respond = |body: String| HttpResponse {
         status: 200,
         status_text: None,
+        follows_write: false,
         url: format!("{SCHEME}{name}"),
         headers: Vec::new(),
         body: body.into(),

@@ -149,6 +149,7 @@ async fn redirects_are_followed_as_the_standard_says() {
     assert_eq!(text(&seen), format!("GET /echo?seen {USER_AGENT} me []"));
     assert_eq!(seen.url, format!("http://{server}/echo?seen"));
     let again = client.send(post("temporary")).await.unwrap();
+    assert_eq!((seen.follows_write, again.follows_write), (true, false));
     assert_eq!(text(&again), format!("POST /echo {USER_AGENT} me [hello]"));
     let round = client.send(request(format!("http://{server}/round"))).await;
     assert_eq!(round.unwrap_err().code(), "E-http-redirect");

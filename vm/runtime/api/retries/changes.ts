@@ -2,22 +2,53 @@
 
 import { labelOf } from "../operator.ts";
 import { quiescence, scheduler } from "../tasks.ts";
-import type { Verdict } from "./failures.ts";
-import type { Try } from "./records.ts";
+import type { Request, Try } from "./records.ts";
+import { isOvertaken } from "./sharing.ts";
+import { hasSucceeded } from "./states.ts";
+
+/** Stands for the location of a change if the risk is that of another method. */
+const OTHER_METHOD = "another method";
+
+/** Describes what another try would do. */
+export function describeRepetition(changedAt: string): string {
+  return changedAt === OTHER_METHOD ? "read data again that another method may have changed since its write" : `repeat its change at ${changedAt}`;
+}
+
+function isPerformed(request: Request): boolean {
+  return !request.isRead && !request.isForToken && !request.isIssuer && hasSucceeded(request);
+}
+
+/** Returns whether another try waits for a new answer before it reaches the request at which this one has failed. */
+function mustWaitEarlier({ journal }: Try): boolean {
+  return journal.requests.some(it => it.isIssuer || (it.isRead && it.position > journal.lastWrite && hasSucceeded(it)));
+}
+
+/** A completed write is not repeated, so the next try must find the data that has led to it, and must not hide that it was made. */
+function riskAfterWrite(current: Try): string | undefined {
+  const { requests, steps } = current.journal;
+  if (!requests.some(isPerformed) && !steps?.values().some(it => it.state === "completed")) return undefined;
+  if (current.lateLiteralAt && mustWaitEarlier(current)) return current.lateLiteralAt;
+  return isOvertaken(current) ? OTHER_METHOD : undefined;
+}
 
 function checkChanges(current: Try): void {
   scheduler("checkChanges", current, current.step.source ?? current.step.body);
+  if (current.changedAt === null) current.changedAt = riskAfterWrite(current) ?? null;
 }
 
 /** Completes `changedAt` in the turn in which a try has failed, while it can still return to its request. */
-export function noteChanges(current: Try, verdict: Verdict): void {
-  if (verdict === "restart" && current.needsLibraryChanges) scheduler("closeUndoLog", current);
+export function noteChanges(current: Try, isRestart: boolean): void {
+  if (isRestart && current.needsLibraryChanges) scheduler("closeUndoLog", current);
   checkChanges(current);
 }
 
 /** Prepares the next try, unless that needs a decision or may repeat changes. Returns whether it has undone those of a library. */
 export async function undoChanges(current: Try): Promise<boolean> {
-  if (!current.hasUndoLog) return false;
+  if (!current.hasUndoLog) {
+    // A method may have run during the backoff.
+    if (current.changedAt === null) current.changedAt = riskAfterWrite(current) ?? null;
+    return false;
+  }
   // The `finally` blocks of the cancelled try must not run after the undo.
   await quiescence();
   checkChanges(current);

@@ -1,7 +1,7 @@
 // Connects the script to a request, and records how its wait has ended: with an answer, a failure, a timeout or an abort.
 
 import { onAbort } from "../aborts.ts";
-import { noteRefusal } from "../answers.ts";
+import { continueRefusal, noteRefusal } from "../answers.ts";
 import { copyOf } from "../contents.ts";
 import { unfinished } from "../ends.ts";
 import { advise, mark } from "../errors.ts";
@@ -134,6 +134,7 @@ export function deliver(listener: Listener, request: Request): void {
     else noteWrite(request, true, false);
   }
   if (failure) noteFailedAnswer(current, request, failure);
+  else if (frame.refusals) continueRefusal(request);
   // The script may change its copy, and a later try must see what the receiver has said.
   if (isThrown) listener.reject(failure ? mark(value, failure, frame) : value);
   else listener.resolve(request.type === "http" && typeof (value as Message | null)?.body !== "object" ? value : copyOf(value));

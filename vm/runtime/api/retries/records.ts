@@ -99,6 +99,8 @@ export interface Try {
   changedAt?: string | null;
   /** Set by the VM while it can undo its literals and the changes of libraries. */
   hasUndoLog?: boolean;
+  /** Set by the VM: the location of the first literal that it has assigned after an answer. */
+  lateLiteralAt?: string;
   /** Whether its end has cancelled the timer of a package, and the package may not know. */
   hasLostTimer?: boolean;
   /** The location of the first change by a library that the VM cannot undo. */

@@ -10,6 +10,7 @@ import { DECLINED, asksForRetry, isDefinite } from "../statuses.ts";
 import { scheduler, sleepUntil } from "../tasks.ts";
 import { sendAttempt } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
+import { describeRepetition } from "./changes.ts";
 import { hold, release } from "./clock.ts";
 import { isRejected, mayHaveExpired, noteRejection, renewCredentials } from "./credentials.ts";
 import { mayHaveActed } from "./effects.ts";
@@ -118,7 +119,7 @@ async function askAboutFailure({ current }: Listener, request: Request, problem:
 
 /** Describes a rejection after which a function must not simply run again. */
 export function describeExpiry(request: Request, changedAt: string): string {
-  return `${describeFailure(request)}; a resume sends it again, and \`--resend\` lets the function make new credentials and repeat its change at ${changedAt}`;
+  return `${describeFailure(request)}; a resume sends it again, and \`--resend\` lets the function make new credentials and ${describeRepetition(changedAt)}`;
 }
 
 /** Unlike `requireDecision`, this returns after any resume, because a deploy may have removed the obstacle. */

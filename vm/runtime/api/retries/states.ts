@@ -12,7 +12,7 @@ import type { Decision } from "../operator.ts";
 import { option } from "../options.ts";
 import type { ErrorKind, Message, Outcome } from "../records.ts";
 import {
-  ALREADY_CHANGED, GONE, NOT_BEGUN, NOT_SENT, asksForRetry, isAboutKey, isDeclinedPayment, isKeySpent, isRedirected, isServiceRefusal,
+  ALREADY_CHANGED, GONE, NOT_BEGUN, NOT_SENT, asksForRetry, isAboutKey, isDeclinedPayment, isKeySpent, isServiceRefusal,
   isStoredReplay, isThrottled, mayBeFromProxy, meaningOf, retryAfterOf,
 } from "../statuses.ts";
 import type { Meaning } from "../statuses.ts";
@@ -67,7 +67,7 @@ function judgeResponse(request: Request, { before }: Open, answer: Message): Mea
   if (isThrottled(answer)) return "throttled";
   if (request.isRead) return meaningOf(status, false);
   // The status is that of the page to which a completed write may have led.
-  if (GONE.includes(status) && isRedirected(request.outgoing!.message as Message, answer)) return "inconclusive";
+  if (GONE.includes(status) && answer.followsWrite) return "inconclusive";
   const isResent = before.is === "unknown" || answer.repeated === true || (status === 409 && before.isDecided === true);
   // A receiver that honours keys would have repeated a success instead of declining.
   const isTurnedAway = before.is === "unknown" && before.isTurnedAway;
@@ -124,7 +124,8 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
     const advice = isGone ? " (if the function takes it for a success, give the step `idempotent: true`)" : "";
     return { is: "unknown", since, outcome, obstacle: describeObstacle(outcome) + advice };
   }
-  const isRedirect = isRedirected(request.outgoing!.message as Message, answer);
+  // A server may redirect after it has performed a write, so the status of the later response says nothing about that.
+  const isRedirect = answer.followsWrite === true;
   // The consent to an attempt lasts until one may have been performed.
   request.hasConsent = !isRedirect && (meaning !== "transient" || isTrusted(request, open, answer));
   // An attempt without an effect clears no earlier doubt.

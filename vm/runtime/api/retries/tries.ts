@@ -10,7 +10,7 @@ import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { undoing } from "./cancellations.ts";
-import { keepChanges, noteChanges, undoChanges } from "./changes.ts";
+import { describeRepetition, keepChanges, noteChanges, undoChanges } from "./changes.ts";
 import { forgetPooled } from "./draws.ts";
 import { hasUnansweredWrite } from "./effects.ts";
 import { ignoredFailure, judgeEnding, transientRequest } from "./failures.ts";
@@ -251,7 +251,7 @@ function isOwnRetry(current: Try): boolean {
 /** Asks before a try that would change older data a second time. Returns the step's result if the operator gives it. */
 async function confirmRerun(step: Step, journal: Journal): Promise<[unknown] | undefined> {
   const resend = step.partialRetry ? "runs it without keeping the changes before its refused write" : "runs it";
-  const problem = `must run its function again, which would repeat its change at ${journal.changedAt} (\`--resend\` ${resend}, and \`--answer\` gives its result; for later runs, return results instead, or give the step \`retry\` if a repetition after a broken stream is harmless)`;
+  const problem = `must run its function again, which would ${describeRepetition(journal.changedAt!)} (\`--resend\` ${resend}, and \`--answer\` gives its result; for later runs, return results instead, or give the step \`retry\` if a repetition after a broken stream is harmless)`;
   const decision = await requireDecision(step, "E0364", problem);
   journal.changedAt = undefined;
   await commitDecision();
@@ -326,7 +326,7 @@ export async function runTries(step: Step, journal: Journal): Promise<unknown> {
       scheduler("endTask", current.scope, error);
       const verdict = judgeEnding(current, ending, error);
       if (verdict === "transient" && ending.by !== "failure") withdrawTimeout(current);
-      if (verdict !== "refusal") noteChanges(current, verdict);
+      if (verdict !== "refusal") noteChanges(current, verdict === "restart");
       stayAtRequest(current, verdict, error);
       const mayRepeat = verdict === "transient" && ending.by === "throw" && isOwnRetry(current);
       // A function that polls may keep its cursor in a package.

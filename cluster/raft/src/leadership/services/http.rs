@@ -341,6 +341,9 @@ fn response_fields(response: &HttpResponse, format: BodyFormat) -> Vec<(&'static
             .as_deref()
             .map(|text| ("statusText", Data::text(text))),
     );
+    if response.follows_write {
+        fields.push(("followsWrite", Data::Boolean(true)));
+    }
     match format {
         BodyFormat::Parsed => fields.extend(body_of(response)),
         BodyFormat::Raw => fields.push(match std::str::from_utf8(&response.body) {

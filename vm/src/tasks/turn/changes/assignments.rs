@@ -4,12 +4,16 @@
 //! because a draft is meant to be replaced. If other code writes it, the assignment counts as a change.
 
 use super::records::{Try, reference_to, set};
+use crate::tasks::turn::tries::property;
 use js::data::value::HeapId;
 use js::image::{Class, Slot};
 use js::machine::Machine;
 
 /// The property of a try that lists them: for each the node, the key, the earlier value and the location.
 const ASSIGNED: &str = "assigned";
+const LAST_REQUEST: &str = "last";
+/// The location of the first one that the next try does not make at once.
+const LATE_LITERAL_AT: &str = "lateLiteralAt";
 const ENTRY_SLOTS: usize = 4;
 const ASSIGNMENTS_MAX: usize = 16;
 
@@ -68,6 +72,10 @@ pub(super) fn add(
     key: Slot,
     location: Slot,
 ) {
+    let follows_answer = owner.node(machine, LAST_REQUEST).is_some();
+    if follows_answer && property(machine, owner.record, LATE_LITERAL_AT).is_none() {
+        set(machine, owner.record, LATE_LITERAL_AT, location.clone());
+    }
     let before = value_of(machine, target, &key);
     let entry = [reference_to(machine, target), key, before, location];
     owner.append(machine, ASSIGNED, entry);

@@ -51,6 +51,7 @@ fn header<'h>(request: &'h HttpRequest, name: &str) -> Option<&'h str> {
 fn decoded_body(media_type: &str, body: &[u8]) -> (&'static str, String) {
     let response = HttpResponse {
         status_text: None,
+        follows_write: false,
         status: 200,
         url: "http://a/".to_owned(),
         headers: vec![("content-type".to_owned(), media_type.to_owned())],
@@ -178,6 +179,7 @@ fn a_raw_body_keeps_its_bytes() {
     let raw = |media_type: &str, body: &[u8]| {
         let response = HttpResponse {
             status_text: None,
+            follows_write: false,
             status: 200,
             url: "http://a/".to_owned(),
             headers: vec![("content-type".to_owned(), media_type.to_owned())],
