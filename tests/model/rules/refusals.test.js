@@ -8,7 +8,7 @@ import { Trip } from "./refusals.js";
 async function book(form, answer) {
   const worker = new Trip({ input: form });
   let isRepaired = false;
-  await worker.answer("Audit", () => null);
+  await worker.answer("Audit", ({ type }) => (type === "reject" ? refuse(400) : type === "save" ? { id: 1 } : null));
   const requests = await serve(worker, ({ path }) => (path === "hotels" && !isRepaired ? answer : 200));
   await worker.advance("1m");
   isRepaired = true;
@@ -21,6 +21,9 @@ test.each([
   ["bare", { status: 401, body: { error: "access declined" } }],
   ["innerStep", 400],
   ["batch", 400],
+  ["savedBatch", 400],
+  ["refusedLog", 400],
+  ["plain", { status: 400, body: { error: "key expired", declines: 0 } }],
 ])("a resume completes the trip once the key is renewed: %s, %j", async (form, answer) => {
   const { worker, requests } = await book(form, answer);
   expect([worker.status, paths(requests).includes("refunds")]).toEqual(["suspended", false]);
@@ -29,9 +32,19 @@ test.each([
   expect([endOf(worker), paths(requests).filter(it => it !== "cars")]).toEqual(["completed", ["flights", "hotels", "hotels"]]);
 });
 
-test("an error under status 200 that is logged first does not refund the flight", async () => {
-  const { worker, requests } = await book("loggedBody", { body: { error: "token_expired" } });
+test.each(["loggedBody", "savedBody", "bodyBeforeFinally", "innerBody"])("an error under status 200 does not refund the flight: %s", async form => {
+  const { worker, requests } = await book(form, { body: { error: "token_expired" } });
   expect([worker.status, paths(requests)]).toEqual(["suspended", ["flights", "hotels"]]);
+});
+
+test.each(["innerLogged", "innerBatch"])("a refusal that an inner step returns does not refund the flight after a wait: %s", async form => {
+  const { worker, requests } = await book(form, 400);
+  expect([worker.status, paths(requests).includes("refunds")]).toEqual(["suspended", false]);
+});
+
+test.each([["refusalOfService", 200], ["decidedAroundInnerStep", 409], ["innerLogged", 422]])("a definite failure refunds the flight: %s", async (form, status) => {
+  const { worker, requests } = await book(form, status);
+  expect([worker.status, paths(requests).at(-1)]).toEqual(["failed", "refunds"]);
 });
 
 test("a resume does not repeat such a write, and `--fail` undoes the saga", async () => {

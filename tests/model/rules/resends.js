@@ -1,5 +1,5 @@
 import { service, sleep, step, workflow } from "troupe";
-import { pooledId, uniqueId } from "forge";
+import { Limiter, pay, pooledId, sendTraced, uniqueId } from "forge";
 import { get, post, soon } from "../client.js";
 
 const bank = service("Bank");
@@ -43,6 +43,32 @@ const ROUNDS = {
   }).then(ship),
   idOfPackage: () => step("charge", () => post("charges", { id: uniqueId() })).then(ship),
   idOfPool: () => step("charge", () => post("charges", { id: pooledId() })).then(ship),
+  idOfFilledPool() {
+    pooledId();
+    return step("charge", () => post("charges", { id: String(pooledId()).padStart(10, "0") })).then(ship);
+  },
+  uuidOfSdk: () => step("charge", () => pay("uuid")).then(ship),
+  bytesOfSdk: () => step("charge", () => pay("bytes")).then(ship),
+  lettersOfSdk: () => step("charge", () => pay("letters")).then(ship),
+  numberOfSdk: () => step("charge", () => pay("random")).then(ship),
+  timeOfSdk: () => step("charge", () => pay("time")).then(ship),
+  idInsideStep: () => step("all", () => repeat(async () => {
+    await post("charges", { id: crypto.randomUUID() });
+    await get("slow", soon());
+  })),
+  async caughtBeforeRequest() {
+    await charge();
+    if (!(await step("look", () => get("slow", soon()).catch(async () => void await get("health"))))) throw new Error("no answer");
+  },
+  async settled() {
+    await charge();
+    const [first] = await step("look", () => Promise.allSettled([get("slow", soon()), get("health")]));
+    if (first.status === "rejected") throw new Error("no answer");
+  },
+  async raced() {
+    await charge();
+    if (!(await step("look", () => Promise.race([get("slow"), sleep("2s")])))) throw new Error("no answer");
+  },
   async caughtInside() {
     await charge();
     if (!(await step("look", () => get("slow", soon()).catch(() => null)))) throw new Error("no answer");
@@ -53,3 +79,9 @@ const ROUNDS = {
   },
 };
 export const Loop = workflow(form => repeat(ROUNDS[form]));
+
+const limiter = new Limiter();
+const SENDERS = { traced: order => sendTraced({ order }), limited: order => limiter.run(() => post("charges", { order, account: "acct_12345" })) };
+export const Batch = workflow(async form => {
+  for (const order of [1, 2, 3]) await step("charge", () => SENDERS[form](order)).then(ship).catch(() => {});
+});

@@ -2,11 +2,11 @@
 
 import { serve } from "../mocks.js";
 import { SILENT, endOf, paths, run } from "../runs.js";
-import { Loop, Write } from "./resends.js";
+import { Batch, Loop, Write } from "./resends.js";
 
 const SHOULD_RETRY = { status: 500, headers: { "x-should-retry": "true" } };
 
-test.each([429, 503])("status %i of the page to which a write has led does not resend it", async status => {
+test.each([400, 422, 429, 503])("status %i of the page to which a write has led does not resend it", async status => {
   const { worker, requests } = await run(Write, "comment", [{ status, followsWrite: true }]);
   expect([worker.error?.code, requests.length]).toEqual(["E0362", 1]);
 });
@@ -39,9 +39,19 @@ test("a request for a token is resent although it has JSON", async () => {
   expect([endOf(worker), requests.length]).toEqual(["completed", 2]);
 });
 
-test.each(["timeBeforeRead", "idOfOuterStep", "idOfPackage", "idOfPool", "caughtInside", "returnedResponse"])("a loop charges once: %s", async form => {
+test.each([
+  "timeBeforeRead", "idOfOuterStep", "idOfPackage", "idOfPool", "idOfFilledPool", "uuidOfSdk", "bytesOfSdk", "lettersOfSdk", "numberOfSdk",
+  "timeOfSdk", "idInsideStep", "caughtInside", "caughtBeforeRequest", "settled", "raced", "returnedResponse",
+])("a loop charges once: %s", async form => {
   const worker = new Loop({ input: form });
   const requests = await serve(worker, ({ path }) => (path === "slow" ? SILENT : path === "busy" ? 503 : 200));
   await worker.advance("1m");
   expect([paths(requests).filter(it => it === "charges").length, worker.error?.code]).toEqual([1, "E0364"]);
+});
+
+test.each(["traced", "limited"])("a package's random headers or changed data do not stop a loop over different orders: %s", async form => {
+  const worker = new Batch({ input: form });
+  const requests = await serve(worker, ({ path }) => (path === "slow" ? SILENT : 200));
+  await worker.advance("1m");
+  expect([endOf(worker), paths(requests).filter(it => it === "charges").length]).toEqual(["completed", 3]);
 });

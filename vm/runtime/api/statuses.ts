@@ -48,7 +48,7 @@ export const DECLINED = /^(E-http-not-allowed|E-secret-(unknown|host|place))$/;
 const THROTTLING_CODE = /^(Throttl|ProvisionedThroughputExceeded|Request(LimitExceeded|Throttled)|TooManyRequests|(userR|r)ateLimitExceeded)/;
 const CODE_IN_BODY = /(?:"(?:__type|reason)":\s*"(?:[\w.]*#)?|<Code>)(\w+)/;
 /** Some receivers list every field of an error, as in `"decline_code": null`. */
-const UNSET_FIELD = /"[\w-]*":\s*(null|false|""|\[\])/g;
+const UNSET_FIELD = /"[\w-]*"\s*:\s*(null|false|0\b(?!\.)|""|\[\s*\]|\{\s*\})/g;
 const REUSED_KEY = /idempotency_error|idempoten[^"]*(used|mismatch)/i;
 const REPLAY_HEADER = /^(x-)?idempoten(t|cy)-replayed$/i;
 

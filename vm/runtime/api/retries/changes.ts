@@ -26,7 +26,7 @@ function mustWaitEarlier({ journal }: Try): boolean {
 /** A completed write is not repeated, so the next try must find the data that has led to it, and must not hide that it was made. */
 function riskAfterWrite(current: Try): string | undefined {
   const { requests, steps } = current.journal;
-  if (!requests.some(isPerformed) && !steps?.values().some(it => it.state === "completed")) return undefined;
+  if (!requests.some(isPerformed) && ![...(steps?.values() ?? [])].some(it => it.state === "completed")) return undefined;
   if (current.lateLiteralAt && mustWaitEarlier(current)) return current.lateLiteralAt;
   return isOvertaken(current) ? OTHER_METHOD : undefined;
 }

@@ -3,6 +3,8 @@
 // Each value belongs to the request or inner step that follows it. A value is never sent with other contents than the first
 // time: if a try makes another write from repeated values, `replan` makes the function start again with fresh ones.
 
+import { fullText } from "../contents.ts";
+import type { Outgoing } from "../records.ts";
 import { takeLoggedUuid } from "../stored.ts";
 import { countUse, isInThisTurn, scheduler } from "../tasks.ts";
 import type { Drawer, Draws, Freshness, Journal, Replay, Request, Try } from "./records.ts";
@@ -16,6 +18,10 @@ const RENEWALS: Freshness[] = ["all", "packages", "clocks", "last", "first", "no
 const LOOKAHEAD = 8;
 /** The length in Base64 of 32 bytes, which suffice for any one id, nonce or key. */
 const ONE_VALUE_MAX = 44;
+/** The number of values that are sought in a write. */
+const SOUGHT_MAX = 16;
+/** A shorter text occurs in a write by chance. */
+const SPELLING_MIN = 6;
 
 function isFresh({ sources }: Draws, at: number, fresh: Freshness | undefined): boolean {
   if (fresh === "packages") return sources[at].includes("@");
@@ -83,6 +89,30 @@ export function takeDraws(current: Try): Draws | undefined {
   while (replay.cursors.has(replay.drawers.at(-1)!)) replay.cursors.delete(replay.drawers.pop()!);
   replay.clock = undefined;
   return drawn;
+}
+
+/** Returns the texts with which the usual encodings of a drawn value begin. */
+function spellingsOf(source: string, value: unknown): string[] {
+  if (typeof value === "number") {
+    if (source.startsWith("clock")) return [String(value).slice(0, 9), new Date(value).toISOString().slice(0, 13)];
+    return [10, 16, 36].map(radix => value.toString(radix).slice(2, 8));
+  }
+  const text = String(value);
+  // It is a UUID, or else bytes in Base64.
+  if (text.includes("-")) return [text.slice(0, 8)];
+  const bytes = new Uint8Array(runtime.decodeBase64(text.slice(0, 8)) ?? []);
+  const hex = Array.from(bytes.subarray(0, 4), it => it.toString(16).padStart(2, "0")).join("");
+  const base64 = text.slice(0, 8);
+  return [hex, base64, base64.replaceAll("+", "-").replaceAll("/", "_")];
+}
+
+/** Notes a write that contains a value which a package has drawn, and so differs from its own repetition in a loop. */
+export function noteUniqueValues({ journal }: Try, outgoing: Outgoing, draws: Draws): void {
+  if (outgoing.isRead || journal.hasOwnDraws) return;
+  // Most SDKs draw only for their headers and logs, and their writes are compared exactly.
+  const text = fullText(outgoing);
+  const isSent = (value: unknown, at: number): boolean => spellingsOf(draws.sources[at], value).some(it => it.length >= SPELLING_MIN && text.includes(it));
+  journal.hasOwnDraws = draws.values.slice(0, SOUGHT_MAX).some(isSent);
 }
 
 /** Replaces the recorded values with this try's, once it has repeated every write and so has shown that they fit. */

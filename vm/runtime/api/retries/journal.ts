@@ -10,7 +10,7 @@ import { DRAWS_MAX, adoptDraws, drawersOf, takeDraws } from "./draws.ts";
 import { mayHaveActed } from "./effects.ts";
 import { compact, identityOf, quote } from "./identity.ts";
 import type { Draws, Journal, Replay, Request, Try } from "./records.ts";
-import { noteNewWrite } from "./repeats.ts";
+import { noteNewWrite, noteShape } from "./repeats.ts";
 import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
 import { givenUpIn, isMissed, isWithdrawn } from "./waits.ts";
 
@@ -44,6 +44,8 @@ export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | unde
   if (outgoing.isRead) return request;
   journal.lastWrite = request.position;
   noteNewWrite(request, outgoing);
+  // A package that takes an id from a pool draws nothing, but changes its data. One that draws bytes may spell them in any alphabet.
+  if (current.originals || current.libraryChangeAt || draws?.sources.some(it => it.startsWith("bytes"))) noteShape(request, outgoing);
   if (current.givenUp !== null && givenUpIn(current)?.some(it => !it.isRead && isMissed(it))) request.isOptional = true;
   if (current.replay) adoptDraws(current);
   if (outgoing.type === "http" && isForToken(outgoing)) {

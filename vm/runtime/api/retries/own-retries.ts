@@ -60,7 +60,11 @@ export function completedBeforeFailure({ current, outgoing }: Listener): Request
   if (!failed) return undefined;
   const { contents } = identify(outgoing);
   const precedes = (it: Request): boolean => it.usedIn === current!.number && hasSucceeded(it) && it.answeredAt! < failed.position;
-  return current!.journal.requests.findLast(it => it.kind === outgoing.kind && precedes(it) && identityOf(it).contents === contents);
+  const { requests, hasOwnDraws } = current!.journal;
+  const earlier = requests.filter(it => it.kind === outgoing.kind && precedes(it));
+  // A write with a time or a random value equals no other, so its route stands in for its contents. One that has recurred is meant to.
+  const isAlone = hasOwnDraws && earlier.length === 1 && requests.findLast(it => it.kind === outgoing.kind && hasSucceeded(it)) === earlier[0];
+  return isAlone ? earlier[0] : earlier.findLast(it => identityOf(it).contents === contents);
 }
 
 export function mustStayCancelled(frame: Frame, listener: Listener): boolean {

@@ -63,6 +63,8 @@ export interface Journal {
   missedReads?: Map<string, string>;
   /** Whether its function has got a time or a random value, which any later write may contain. */
   hasOwnDraws?: boolean;
+  /** The request of a completed inner step whose answer the function may have examined last. */
+  innerAnswer?: Request;
   /** Whether a match between equal writes has been reported. */
   hasEqualWrites?: boolean;
   /** The location at which its latest try changed older data, until the author or an operator allows a repetition. */
@@ -99,6 +101,8 @@ export interface Try {
   changedAt?: string | null;
   /** Set by the VM while it can undo its literals and the changes of libraries. */
   hasUndoLog?: boolean;
+  /** Set by the VM while it can undo a change that a library has made. */
+  originals?: unknown;
   /** Set by the VM: the location of the first literal that it has assigned after an answer. */
   lateLiteralAt?: string;
   /** Whether its end has cancelled the timer of a package, and the package may not know. */
@@ -234,6 +238,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   isReported?: boolean;
   /** The hash of a write's contents. */
   hash?: number;
+  /** The hash of its contents without anything that looks like an id, if a package may have supplied one. */
+  shape?: number;
   /** Whether it may be resent although its receiver may ignore keys: a package repeated it, or the last attempt was rejected unprocessed. */
   hasConsent?: boolean;
   /** The status with which the receiver has last said that it had not begun the work, or has asked for a retry. */

@@ -1,8 +1,9 @@
 // Once a step has failed, stops a write with which the script's reaction may repeat an effect.
 //
-// A step has failed if it has thrown, was cancelled, has lost a race against a timer, or has given up on its last request.
+// A step has failed if it has thrown, was cancelled, has lost a race against a timer, or has given up on a request.
 // Without such a failure, the script would make the same writes on a perfect network, so they are its author's.
 
+import { fullText } from "../contents.ts";
 import { labelOf } from "../operator.ts";
 import { lostCall } from "../races.ts";
 import type { Frame, Message, Outgoing, Step } from "../records.ts";
@@ -16,6 +17,8 @@ const CHUNK_LENGTH = 256;
 /** This bounds the state of an endless loop. */
 const CHUNKS_MAX = 16;
 const ROUTES_MAX = 256;
+/** A longer write takes too long to search for ids. */
+const SHAPE_TEXT_MAX = 16_384;
 const NO_MESSAGE = {};
 const SUCCEEDED = "which has succeeded before a step failed";
 const DROPPED = "which may have succeeded before a step failed, like any further write to that route, because the run has made more writes than it can remember";
@@ -115,6 +118,13 @@ export function noteNewWrite(request: Request, { type, kind, message }: Outgoing
   request.hash = scheduler("hash", kind, url ?? message, base64 ?? body);
 }
 
+export function noteShape(request: Request, outgoing: Outgoing): void {
+  const text = fullText(outgoing);
+  if (text.length > SHAPE_TEXT_MAX) return;
+  const shape = text.replace(/[\w-]{8,}/g, word => (/[\dA-Z]/.test(word) ? "*" : word));
+  if (shape !== text) request.shape = hashInStep(request.step, scheduler("hash", request.kind, shape, "shape"));
+}
+
 function moveOlderHalf(writes: Writes): void {
   const chunk = writes.done.splice(0, CHUNK_LENGTH);
   if ((writes.older ??= []).length < CHUNKS_MAX) writes.older.push(chunk);
@@ -127,6 +137,7 @@ function remember(writes: Writes, request: Request, isPartOfFailure: boolean): v
   if (!isUnique) rememberHash(writes, step, isPartOfFailure ? hashInStep(step, request.hash!) : request.hash!, isPartOfFailure);
   // A value that was drawn before another request, by an outer step or by a package may or may not be in this write.
   if (isUnique || hasOwnDraws(step)) rememberHash(writes, step, hashOfPlace(step, kind), isPartOfFailure);
+  else if (request.shape !== undefined) rememberHash(writes, step, request.shape, isPartOfFailure);
 }
 
 function hasOwnDraws({ journal, caller }: Step): boolean {
@@ -257,10 +268,10 @@ export function continueDoubt(request: Request): boolean {
 }
 
 /** Returns why an operator must decide about a new write. `late` is the result of `lateWrite` before it was added. */
-export function repetitionRisk({ step, kind, hash }: Request, late: Request | undefined): string | undefined {
+export function repetitionRisk({ step, kind, hash, shape }: Request, late: Request | undefined): string | undefined {
   const { options, caller: { frame } } = step;
   if (step.isUndo || options.repeat || options.key !== undefined || !frame.written) return undefined;
-  if (isSuspect(frame.written, kind, [hash!, hashInStep(step, hash!), hashOfPlace(step, kind)])) {
+  if (isSuspect(frame.written, kind, [hash!, hashInStep(step, hash!), hashOfPlace(step, kind), shape ?? hash!])) {
     return `${SUCCEEDED} (${ADVICE})`;
   }
   if (mayRepeatDropped(frame.written, kind)) return `${DROPPED} (${ADVICE})`;

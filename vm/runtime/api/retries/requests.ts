@@ -9,7 +9,7 @@ import type { Message, Outgoing, Step, Task } from "../records.ts";
 import { nextRequestId, quiescence, scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { isRejected, mayHaveExpired } from "./credentials.ts";
-import { hasForeignNonce, replan, takeDraws } from "./draws.ts";
+import { hasForeignNonce, noteUniqueValues, replan, takeDraws } from "./draws.ts";
 import { isRepeatable, needsConsent } from "./hosts.ts";
 import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
 import { addRequest, newRequest, remove } from "./journal.ts";
@@ -198,6 +198,7 @@ export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
   if (!isUntroubled && current && !outgoing.isRead) stayAtDoubt(current, outgoing);
   const listener = newListener(current, outgoing);
   const draws = current?.drawn && takeDraws(current);
+  if (draws) noteUniqueValues(current!, outgoing, draws);
   const mayRetry = (!isUntroubled || listener.outlived) && mayHavePredecessors(caller.frame, listener);
   if (current?.replay || mayRetry || (!outgoing.isRead && followsFailure(caller.frame)) || needsCheck(listener)) {
     if (current) current.unhandled = undefined;

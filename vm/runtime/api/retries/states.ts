@@ -67,7 +67,7 @@ function judgeResponse(request: Request, { before }: Open, answer: Message): Mea
   if (isThrottled(answer)) return "throttled";
   if (request.isRead) return meaningOf(status, false);
   // The status is that of the page to which a completed write may have led.
-  if (GONE.includes(status) && answer.followsWrite) return "inconclusive";
+  if (answer.followsWrite && meaningOf(status, false) === "refused") return "inconclusive";
   const isResent = before.is === "unknown" || answer.repeated === true || (status === 409 && before.isDecided === true);
   // A receiver that honours keys would have repeated a success instead of declining.
   const isTurnedAway = before.is === "unknown" && before.isTurnedAway;

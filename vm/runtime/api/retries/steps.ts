@@ -9,10 +9,12 @@ import { save } from "../results.ts";
 import { available } from "../rules.ts";
 import { convertLog, hasLoggedEffect, reportLoggedWrites } from "../stored.ts";
 import { scheduler } from "../tasks.ts";
+import { noteInnerAnswer } from "./causes.ts";
 import { issuerOf } from "./credentials.ts";
 import { endsOtherSagas, mayHaveActed, sagaToUndo } from "./effects.ts";
 import { describeFailure } from "./identity.ts";
 import { newJournal } from "./journal.ts";
+import { hasLostRace as hasRequestLostRace } from "./listeners.ts";
 import type { Journal, Request } from "./records.ts";
 import { forgetWrites, hasLostRace, noteFailedRoute, noteFailedStep, noteWrite } from "./repeats.ts";
 import { noteEnd, noteStart } from "./sharing.ts";
@@ -55,16 +57,20 @@ function checkWrite(step: Step, journal: Journal, request: Request): void {
 }
 
 /** A function can also report an outage by its result, as with `catch(() => null)` or a response with status 503. */
-function noteReturnedFailure({ caller }: Step, last: Request | undefined): void {
-  if (last && last.state.is !== "answered" && isMissed(last) && !isMissed(last, "aborted")) noteFailedRoute(caller.frame, last.kind);
+function noteReturnedFailure({ caller }: Step, { requests }: Journal): void {
+  const isGivenUp = (it: Request): boolean => (it.listener ? hasRequestLostRace(it.listener) : isMissed(it) && !isMissed(it, "aborted"));
+  const failed = requests.findLast(it => it.state.is !== "answered" && isGivenUp(it));
+  if (failed) noteFailedRoute(caller.frame, failed.kind);
 }
 
 function complete(step: Step, journal: Journal, value: unknown): void {
   let hasWrites = false;
   let hasEffect = false;
+  let hasUnanswered = false;
   const isLate = hasLostRace(step);
   for (const request of journal.requests) {
     if (request.listener && !request.outgoing!.options.isOneWay) unfinished?.add(request.listener);
+    if (request.state.is !== "answered") hasUnanswered = true;
     if (request.isRead) continue;
     hasWrites = true;
     const isDone = hasSucceeded(request);
@@ -81,7 +87,8 @@ function complete(step: Step, journal: Journal, value: unknown): void {
   step.value = value;
   if (step.hasNoEffect) step.generation++;
   if (isLate) noteFailedStep(step, journal.requests);
-  else noteReturnedFailure(step, journal.requests.at(-1));
+  else if (hasUnanswered) noteReturnedFailure(step, journal);
+  if (step.caller.step) noteInnerAnswer(step, journal);
 }
 
 function hasReachedWrite({ journal, state }: Step): boolean {
@@ -181,6 +188,8 @@ export async function execute(step: Step): Promise<unknown> {
     if (step.isUndo && isCalledBug(error)) suspendTurn(error);
     if (!unfinished && !step.caller.step && !step.isUndo && !isCancellation(error)) runtime.runIn(undefined as never, () => watchFailure(step, error)).catch(dismiss);
     noteFailedStep(step, journal.requests);
+    // The function around it now reacts to this error, and decides as code outside steps does.
+    if (step.caller.step?.journal) step.caller.step.journal.innerAnswer = undefined;
     if (kindOf(error, step.caller.frame) === "refusal") refuse(step, journal, error);
     else interrupt(step, error);
     scheduler("endTask", scope, error);

@@ -55,7 +55,7 @@ export function progressOf(step: Step, isComplete: boolean): Progress {
     steps.set(id, { ...data, draws });
   }
   const doubtSince = step.doubtSince ?? (isComplete ? undefined : journal.startedAt);
-  const storedJournal = { ...journal, requests: journal.requests.map(requestData), steps, doubtSince };
+  const storedJournal = { ...journal, requests: journal.requests.map(requestData), steps, doubtSince, innerAnswer: undefined };
   return { storedJournal, doubtSince: doubtSince ?? journal.startedAt };
 }
 

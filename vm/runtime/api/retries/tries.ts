@@ -3,13 +3,14 @@
 import { answered, noteEscape } from "../answers.ts";
 import { FinalError, cancellation, coded, dismiss, isCancellation, mark, messageOf } from "../errors.ts";
 import { commitDecision, labelOf, requireDecision, resumes, suspend } from "../operator.ts";
-import { inherited, ownKindOf } from "../options.ts";
+import { ownKindOf } from "../options.ts";
 import type { Step, Task } from "../records.ts";
 import { execute } from "../rules.ts";
 import { scheduler } from "../tasks.ts";
 import { timeOut } from "./attempts.ts";
 import { attemptsOf, backOff, delayOf } from "./backoff.ts";
 import { undoing } from "./cancellations.ts";
+import { passedInnerRequest, passedRequest } from "./causes.ts";
 import { describeRepetition, keepChanges, noteChanges, undoChanges } from "./changes.ts";
 import { forgetPooled } from "./draws.ts";
 import { hasUnansweredWrite } from "./effects.ts";
@@ -23,7 +24,7 @@ import { CHANGED_ADVICE, QUEUE_ADVICE } from "./matching.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
 import { countText, describeExpiry, isDeclined, isLastingConflict, pursue } from "./resends.ts";
 import { addStray, noteInterruption, noteRetry } from "./sharing.ts";
-import { applyDecision, hasSucceeded, isInDoubt, isRefusedOrRejected, outcomeOf, recall, reportDoubt } from "./states.ts";
+import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 import { withdrawTimeout } from "./timeouts.ts";
 import { missedIn } from "./waits.ts";
 
@@ -209,9 +210,11 @@ function reasonToStay(current: Try, request: Request, verdict: Verdict): string 
 
 /** Keeps the function waiting at its request, where the alternative is to run it again. Returns only if that is not possible. */
 function stayAtRequest(current: Try, verdict: Verdict, error: unknown): void {
-  const passed = verdict === "refusal" ? passedRequest(current, error) : undefined;
-  if (passed) current.last = passed;
-  if (verdict === "refusal") noteInnerRefusal(current, error);
+  if (verdict === "refusal") {
+    current.last = passedRequest(current, error) ?? current.last;
+    const inner = passedInnerRequest(current, error);
+    if (inner) noteEscape(inner, error, !ownKindOf(current.step, error));
+  }
   const { step, last } = current;
   if (!last) return;
   const reason = answered() === last ? reasonToStay(current, last, verdict) : undefined;
@@ -219,27 +222,6 @@ function stayAtRequest(current: Try, verdict: Verdict, error: unknown): void {
   if (verdict !== "refusal" && verdict !== "bug") return;
   const hasPolled = hasSucceeded(last) && step.options.retry?.isLimited;
   noteEscape(last, error, verdict === "refusal" && !hasPolled && !ownKindOf(step, error));
-}
-
-/** A function knows no more about a response if an inner step has fetched it. */
-function noteInnerRefusal({ step }: Try, error: unknown): void {
-  const request = answered();
-  if (request?.step.state !== "completed" || !isRefusedOrRejected(request)) return;
-  if (inherited(request.step.caller.step, it => it === step || undefined)) noteEscape(request, error, !ownKindOf(step, error));
-}
-
-/** Returns the request at whose answer the function has thrown, if it has made another since, as in a `finally` block or for a log. */
-function passedRequest({ journal, last, number }: Try, error: unknown): Request | undefined {
-  if (!last) return undefined;
-  const own = journal.requests.filter(it => it.usedIn === number);
-  if (scheduler("isOlder", error, outcomeOf(last))) return own.findLast(it => isRefusedOrRejected(it) && scheduler("isOlder", outcomeOf(it), error));
-  if (!hasSucceeded(last)) return undefined;
-  // The function has examined the responses to concurrent requests only after the last had arrived.
-  if (last.type === "http") return own.findLast(it => it.type === "http" && outcomeOf(it)?.failure === "refusal" && it.answeredAt! > last.position);
-  // The success of a service or a worker does not make an earlier HTTP answer certain, and an empty result explains no error.
-  const latest = own.findLast(it => it.type === "http");
-  const isEmpty = (outcomeOf(last)!.value ?? null) === null;
-  return latest && (isRefusedOrRejected(latest) || (isEmpty && hasSucceeded(latest))) ? latest : undefined;
 }
 
 /** With `retry`, an author expects the function to run again, as in a loop, after a failure that no resend can repair. */
