@@ -45,6 +45,8 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
     let name = format!("{}/{}", view.name, view.key);
     output::line(&if has_ended(&view) {
         format!("{:<10}{name}", view.status)
+    } else if let Some(reason) = suspension(&view) {
+        format!("suspended {name} cannot finish its undos until you resume it: {reason}")
     } else {
         format!(
             "undoing   {name} ends when its saga steps are undone; `troupe history {quoted_name}` shows the progress",
@@ -68,6 +70,11 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
         output::line(&format!("note      {child}"));
     }
     undone
+}
+
+fn suspension(view: &InstanceView) -> Option<&str> {
+    let error = view.error.as_ref().filter(|_| view.status == "suspended");
+    error.map(|it| it.message.as_str())
 }
 
 /// Reports an instance that continues. `--within` must not kill it, because that would discard its fields.
@@ -120,6 +127,9 @@ fn end_within(
     while !has_ended(&view) {
         let remaining = within.saturating_sub(started.elapsed());
         if remaining.is_zero() {
+            if let Some(reason) = suspension(&view) {
+                eprintln!("note: the run was waiting for a decision: {reason}");
+            }
             let accepted: Accepted = client.delete(path)?;
             let has_steps = view.has_steps();
             killed = accepted.left.map(|remaining| Killed {
