@@ -21,6 +21,7 @@ mod replaced;
 mod secrets;
 mod versions;
 mod webhooks;
+mod withdrawn_hosts;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

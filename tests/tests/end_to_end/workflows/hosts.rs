@@ -21,12 +21,16 @@ export const Report = workflow(class {
   begin() { this.isDue = true; }
 });";
 
-fn deploy(node: &HttpClient, version: &str, hosts: &Value) {
+fn deploy_request(version: &str, hosts: &Value) -> Value {
     let manifest = json!({ "name": "shop", "entries": ["shop.js"], "hosts": hosts });
-    let request = json!({
+    json!({
         "files": [{ "name": "shop.js", "source": SCRIPT.replace("VERSION", version) }],
         "modules": [{ "name": "troupe.project.json", "source": manifest.to_string() }],
-    });
+    })
+}
+
+fn deploy(node: &HttpClient, version: &str, hosts: &Value) {
+    let request = deploy_request(version, hosts);
     node.post("/v1/programs", &request).expect(200);
 }
 
@@ -98,4 +102,21 @@ fn a_deploy_that_declares_a_host_continues_the_runs_that_have_stopped_for_it() {
         node.get("/v1/problems").body["undeclared_hosts"],
         Value::Null
     );
+}
+
+#[test]
+fn a_declaration_is_not_withdrawn_while_runs_would_keep_it() {
+    let cluster = Cluster::single(&Options::default());
+    let node = cluster.any().http();
+    let hosts = |is_idempotent: bool| json!({ "127.0.0.1": { "idempotent": is_idempotent } });
+    deploy(&node, "same", &hosts(true));
+    node.post("/v1/workers/Report/instances", &json!({ "key": "a" }));
+    await_status(&node, "a", "waiting");
+    let mut request = deploy_request("same", &hosts(false));
+    request["migrate"] = json!({ "follow": true });
+    let refused = node.post("/v1/programs", &request);
+    assert!(refused.status >= 400, "{}", refused.text);
+    assert!(refused.text.contains("would still resend writes to 127.0.0.1"));
+    request["migrate"] = json!({});
+    node.post("/v1/programs", &request).expect(200);
 }

@@ -109,6 +109,10 @@ impl Deployment {
             deploy.warnings.extend(returning);
             callers
         };
+        if scripts.is_some() && !deploy.migrates() {
+            let withdrawn = self.withdrawn_declarations(namespace, programs);
+            problems.extend(Box::pin(withdrawn).await?);
+        }
         problems.extend(callers.problems);
         deploy.warnings.extend(callers.warnings);
         if !problems.is_empty() {
