@@ -1,4 +1,4 @@
-import { actor, schedule, step, workflow } from "troupe";
+import { actor, schedule, sleep, step, workflow } from "troupe";
 import { bearer, get, post } from "../client.js";
 
 export const Order = workflow(class {
@@ -33,7 +33,16 @@ export const Page = workflow(class {
 
   edit() { this.version++; }
 
-  run() {
+  read() { return this.version; }
+
+  async editLater() {
+    await sleep("100ms");
+    this.edit();
+  }
+
+  run(editor) {
+    if (editor === "branch") void this.editLater();
+    if (editor === "step") void step("edit", () => this.editLater());
     return step("publish", async () => {
       const { version } = this;
       await post("publish");

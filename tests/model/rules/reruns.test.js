@@ -26,10 +26,21 @@ test("a paid order stays paid while its step fetches a new token", async () => {
   expect([worker.status, worker.getState().isPaid]).toEqual(["suspended", true]);
 });
 
-test("a function that runs again does not take a later edit for published", async () => {
-  const worker = new Page();
+async function publish(editor, method) {
+  const worker = new Page({ input: editor });
   await serve(worker, (_, count) => [200, 503, 401][count - 1] ?? 200);
-  await worker.remote.edit();
+  void worker.remote[method]();
   await worker.advance("1m");
-  expect([worker.status, worker.error.message]).toEqual(["suspended", expect.stringContaining("another method may have changed")]);
+  return worker;
+}
+
+test.each([
+  [null, "edit"], [null, "editLater"], ["branch", "read"], ["step", "read"],
+])("a function that runs again does not take a later edit for published: %s, %s", async (editor, method) => {
+  const worker = await publish(editor, method);
+  expect([worker.status, worker.error.message]).toEqual(["suspended", expect.stringContaining("other code may have changed")]);
+});
+
+test("a method that only reads does not keep a function from running again", async () => {
+  expect((await publish(null, "read")).result).toBe(1);
 });

@@ -23,6 +23,11 @@ async function repeat(work) {
 const WRITES = {
   comment: () => step("comment", () => write("comments")),
   loop: () => repeat(() => step("comment", () => write("comments"), { retry: false })),
+  ownKey: () => step("comment", async () => void await fetch("https://forge.example/comments", { method: "POST", headers: { "idempotency-key": "7" } })),
+  async timedBatch() {
+    const startedAt = Date.now();
+    for (const item of [1, 2, 3]) await step("comment", () => write("comments", { item, startedAt })).catch(() => {});
+  },
   connection: () => step("connect", () => write("connections", { name: "crm", grant_type: "client_credentials" })),
   token: () => step("login", () => write("oauth/token", { grant_type: "client_credentials" })),
   sms: () => step("sms", async () => void await fetch("https://sms.example/messages", { method: "POST" })),
@@ -41,6 +46,11 @@ const ROUNDS = {
     const id = crypto.randomUUID();
     return step("charge", () => post("charges", { id }));
   }).then(ship),
+  timeOutsideSteps: () => post("charges", { at: Date.now() }).then(ship),
+  idOutsideSteps() {
+    const id = crypto.randomUUID();
+    return step("charge", () => post("charges", { id })).then(ship);
+  },
   idOfPackage: () => step("charge", () => post("charges", { id: uniqueId() })).then(ship),
   idOfPool: () => step("charge", () => post("charges", { id: pooledId() })).then(ship),
   idOfFilledPool() {

@@ -16,6 +16,16 @@ test.each([["loop", 503], ["comment", SHOULD_RETRY]])("a write that is resent on
   expect([endOf(worker), requests.length, worker.unresolved.length]).toEqual(["completed", 2, 1]);
 });
 
+test.each([[200, 1], [{ headers: { "idempotent-replayed": "true" } }, 0]])("a resend for the script's own key is reported: %j", async (answer, reports) => {
+  const { worker, requests } = await run(Write, "ownKey", [502, answer]);
+  expect([endOf(worker), requests.length, worker.unresolved.length]).toEqual(["completed", 2, reports]);
+});
+
+test("a time that is read before a batch does not stop the items after a refused one", async () => {
+  const { worker, requests } = await run(Write, "timedBatch", [200, 422]);
+  expect([endOf(worker), requests.length]).toEqual(["completed", 3]);
+});
+
 test("a host that is declared not to be idempotent cannot ask for a resend after status 500", async () => {
   const { worker, requests } = await run(Write, "sms", [SHOULD_RETRY]);
   expect([worker.error?.code, requests.length]).toEqual(["E0362", 1]);
@@ -40,7 +50,8 @@ test("a request for a token is resent although it has JSON", async () => {
 });
 
 test.each([
-  "timeBeforeRead", "idOfOuterStep", "idOfPackage", "idOfPool", "idOfFilledPool", "uuidOfSdk", "bytesOfSdk", "lettersOfSdk", "numberOfSdk",
+  "timeBeforeRead", "timeOutsideSteps", "idOutsideSteps",
+  "idOfOuterStep", "idOfPackage", "idOfPool", "idOfFilledPool", "uuidOfSdk", "bytesOfSdk", "lettersOfSdk", "numberOfSdk",
   "timeOfSdk", "idInsideStep", "caughtInside", "caughtBeforeRequest", "settled", "raced", "returnedResponse",
 ])("a loop charges once: %s", async form => {
   const worker = new Loop({ input: form });

@@ -158,6 +158,9 @@ interface Runtime {
   stuck: unknown;
   timedOut: unknown;
   replyWithdrawn: unknown;
+  /** The VM writes to these records. */
+  marks: object;
+  outside: { hasDrawn: boolean };
   stopFinishing: unknown;
   /** While this is true, the scheduler does not end a run whose `run` has ended. */
   isFinishing?: boolean;

@@ -67,7 +67,7 @@ export function excerptOfBody(answer: Message): string {
 /** A gateway may add `Retry-After` to any 5xx, so there it proves nothing. */
 export function asksForRetry({ status, headers }: Message): boolean {
   const asks = ([name, value]: [string, unknown]): boolean =>
-    name === "retry-after" ? (status as number) < 500 : name.endsWith("-should-retry") && value === "true";
+    name === "retry-after" ? (status as number) < 500 && !NOT_BEGUN.includes(status as number) : name.endsWith("-should-retry") && value === "true";
   return Object.entries(headers ?? {}).some(asks);
 }
 

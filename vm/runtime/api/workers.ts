@@ -12,7 +12,7 @@ import "./progress/draws.ts";
 import { noteFailure, progressOf } from "./progress/record.ts";
 import { beginRetry, endRetry } from "./progress/retries.ts";
 import type { Task } from "./records.ts";
-import { hasOpenEffects, noteMethod } from "./retries/index.ts";
+import { hasOpenEffects } from "./retries/index.ts";
 import { readRevert } from "./reverts.ts";
 import type { Revert } from "./reverts.ts";
 import { never } from "./sagas.ts";
@@ -157,7 +157,6 @@ runtime.handle = function handle(instance: Instance, name: string, tick: Tick | 
   if (definition.isWorkflow && name === "run") return runWorkflow(instance.run as Body, instance, args[0], definition);
   const isDue = isTick(tick);
   if (isDue && !accept(tick)) return undefined;
-  noteMethod();
   let result: unknown;
   try {
     result = invoke(instance[name] as Body, instance, args, isDue ? undefined : definition.schemas[name], false);

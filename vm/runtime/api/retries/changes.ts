@@ -2,16 +2,16 @@
 
 import { labelOf } from "../operator.ts";
 import { quiescence, scheduler } from "../tasks.ts";
+import { isOvertaken } from "./overtaking.ts";
 import type { Request, Try } from "./records.ts";
-import { isOvertaken } from "./sharing.ts";
 import { hasSucceeded } from "./states.ts";
 
-/** Stands for the location of a change if the risk is that of another method. */
-const OTHER_METHOD = "another method";
+/** Stands for the location of a change if the risk is a change by other code. */
+const OTHER_CODE = "other code";
 
 /** Describes what another try would do. */
 export function describeRepetition(changedAt: string): string {
-  return changedAt === OTHER_METHOD ? "read data again that another method may have changed since its write" : `repeat its change at ${changedAt}`;
+  return changedAt === OTHER_CODE ? "read data again that other code may have changed since its write" : `repeat its change at ${changedAt}`;
 }
 
 function isPerformed(request: Request): boolean {
@@ -28,7 +28,7 @@ function riskAfterWrite(current: Try): string | undefined {
   const { requests, steps } = current.journal;
   if (!requests.some(isPerformed) && ![...(steps?.values() ?? [])].some(it => it.state === "completed")) return undefined;
   if (current.lateLiteralAt && mustWaitEarlier(current)) return current.lateLiteralAt;
-  return isOvertaken(current) ? OTHER_METHOD : undefined;
+  return isOvertaken(current) ? OTHER_CODE : undefined;
 }
 
 function checkChanges(current: Try): void {
@@ -45,7 +45,7 @@ export function noteChanges(current: Try, isRestart: boolean): void {
 /** Prepares the next try, unless that needs a decision or may repeat changes. Returns whether it has undone those of a library. */
 export async function undoChanges(current: Try): Promise<boolean> {
   if (!current.hasUndoLog) {
-    // A method may have run during the backoff.
+    // Other code may have run during the backoff.
     if (current.changedAt === null) current.changedAt = riskAfterWrite(current) ?? null;
     return false;
   }

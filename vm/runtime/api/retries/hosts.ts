@@ -50,6 +50,13 @@ export function mustAsk(request: Request): boolean {
   return knownSafety(request) === false;
 }
 
+/** Returns whether only a key that the script has written, perhaps by habit, suggests that the host honours keys. */
+export function restsOnOwnKey(request: Request): boolean {
+  const { outgoing, step, kind } = request;
+  if (outgoing?.keyHeader === undefined || outgoing.libraryKey !== undefined || !/^(POST|PATCH) /.test(kind)) return false;
+  return option(step, "idempotent") === undefined && !step.options.rerun && !request.isForToken && declarationOf(request) === undefined;
+}
+
 /** Returns the host whose declaration would decide whether a write is repeatable. */
 export function undeclaredHostOf(request: Request): string | undefined {
   return knownSafety(request) === undefined ? hostOf(request) : undefined;

@@ -11,5 +11,4 @@ export { hasFailedRequest } from "./failures.ts";
 export { innerStep } from "./journal.ts";
 export { forgetWrites, noteCommand, noteFailedRoute, commandRisk } from "./repeats.ts";
 export { isLibraryKey, request } from "./requests.ts";
-export { noteMethod } from "./sharing.ts";
 export { execute } from "./steps.ts";

@@ -9,6 +9,7 @@ import { countUse, scheduler } from "../tasks.ts";
 import { DRAWS_MAX, adoptDraws, drawersOf, takeDraws } from "./draws.ts";
 import { mayHaveActed } from "./effects.ts";
 import { compact, identityOf, quote } from "./identity.ts";
+import { newMark } from "./overtaking.ts";
 import type { Draws, Journal, Replay, Request, Try } from "./records.ts";
 import { noteNewWrite, noteShape } from "./repeats.ts";
 import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
@@ -173,7 +174,7 @@ export function beginTry(step: Step, journal: Journal): Try {
   // The author of a step with `rerun` expects new values and repeated assignments.
   const drawsLeft = step.options.rerun ? 0 : DRAWS_MAX;
   const changedAt = step.options.rerun ? undefined : null;
-  const current: Try = { step, journal, number: ++journal.tries, resumes, isAbandoned: false, changedAt, held: 0, heldUntil: 0, drawsLeft, waiting: [], givenUp: null };
+  const current: Try = { step, journal, number: ++journal.tries, resumes, isAbandoned: false, changedAt, held: 0, heldUntil: 0, drawsLeft, waiting: [], givenUp: null, mark: newMark() };
   if (step.writes) current.writes = step.writes;
   if (current.number > 1) current.replay = beginReplay(step, journal);
   return current;

@@ -97,6 +97,8 @@ export interface Try {
   /** The result of the function. */
   work?: unknown;
   isAbandoned: boolean;
+  /** See `overtaking.ts`. A try of an earlier release has none. */
+  mark?: object;
   /** The location of its first change to older data. While this is `null`, `vm/src/tasks/turn/changes.rs` watches for one. */
   changedAt?: string | null;
   /** Set by the VM while it can undo its literals and the changes of libraries. */
@@ -240,6 +242,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   hash?: number;
   /** The hash of its contents without anything that looks like an id, if a package may have supplied one. */
   shape?: number;
+  /** The hash of its step's name and its route, if it has followed a time or a random value outside steps. */
+  drawnPlace?: number;
   /** Whether it may be resent although its receiver may ignore keys: a package repeated it, or the last attempt was rejected unprocessed. */
   hasConsent?: boolean;
   /** The status with which the receiver has last said that it had not begun the work, or has asked for a retry. */

@@ -66,6 +66,9 @@ let timerWins = 0;
 
 runtime.hasTimerWon = false;
 
+/** The VM sets this when code outside steps reads the time or a random value. */
+const outside = (runtime.outside = { hasDrawn: false });
+
 /** A write with a time or a random value equals no other, so its step's name and its route stand in for its contents. */
 function hashOfPlace({ name }: Step, kind: string): number {
   return scheduler("hash", name, kind, "place");
@@ -116,6 +119,10 @@ export function noteNewWrite(request: Request, { type, kind, message }: Outgoing
   const { url, base64, body } = (type === "http" ? message : NO_MESSAGE) as Message;
   // Headers are left out, because a retry may have other keys and tokens.
   request.hash = scheduler("hash", kind, url ?? message, base64 ?? body);
+  if (!outside.hasDrawn) return;
+  outside.hasDrawn = false;
+  // Only a loop that draws in each round makes a second write with this hash.
+  request.drawnPlace = scheduler("hash", request.step.name, kind, "drawn");
 }
 
 export function noteShape(request: Request, outgoing: Outgoing): void {
@@ -138,6 +145,7 @@ function remember(writes: Writes, request: Request, isPartOfFailure: boolean): v
   // A value that was drawn before another request, by an outer step or by a package may or may not be in this write.
   if (isUnique || hasOwnDraws(step)) rememberHash(writes, step, hashOfPlace(step, kind), isPartOfFailure);
   else if (request.shape !== undefined) rememberHash(writes, step, request.shape, isPartOfFailure);
+  if (request.drawnPlace !== undefined) rememberHash(writes, step, request.drawnPlace, isPartOfFailure);
 }
 
 function hasOwnDraws({ journal, caller }: Step): boolean {
@@ -268,10 +276,10 @@ export function continueDoubt(request: Request): boolean {
 }
 
 /** Returns why an operator must decide about a new write. `late` is the result of `lateWrite` before it was added. */
-export function repetitionRisk({ step, kind, hash, shape }: Request, late: Request | undefined): string | undefined {
+export function repetitionRisk({ step, kind, hash, shape, drawnPlace }: Request, late: Request | undefined): string | undefined {
   const { options, caller: { frame } } = step;
   if (step.isUndo || options.repeat || options.key !== undefined || !frame.written) return undefined;
-  if (isSuspect(frame.written, kind, [hash!, hashInStep(step, hash!), hashOfPlace(step, kind), shape ?? hash!])) {
+  if (isSuspect(frame.written, kind, [hash!, hashInStep(step, hash!), hashOfPlace(step, kind), shape ?? hash!, drawnPlace ?? hash!])) {
     return `${SUCCEEDED} (${ADVICE})`;
   }
   if (mayRepeatDropped(frame.written, kind)) return `${DROPPED} (${ADVICE})`;

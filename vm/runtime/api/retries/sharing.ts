@@ -6,6 +6,7 @@
 
 import type { Step } from "../records.ts";
 import { quiescence, scheduler } from "../tasks.ts";
+import { noteLastStepEnded } from "./overtaking.ts";
 import type { Journal, Listener, Request, Try } from "./records.ts";
 import { isWithdrawn } from "./waits.ts";
 
@@ -23,8 +24,6 @@ const strays = new Map<string, Stray[]>();
 /** The journals of the running steps that have had a failed try. */
 const retrying = new Set<Journal>();
 let runningSteps = 0;
-/** Made when a method has last begun or continued while the step of another was running. Only its age matters. */
-let latestMethod: object | undefined;
 /** How often a step has given up while its task may have been in a queue. A time could not order the events of one turn. */
 let orphanings = 0;
 /** The writes of this turn, whose paths are complete only when all code waits. */
@@ -42,19 +41,9 @@ export function noteRetry({ step, journal }: Try): void {
 }
 
 export function noteEnd(step: Step, journal: Journal): void {
-  const { running } = step.caller.frame;
-  running?.delete(step);
-  if (--runningSteps > 0 && runningSteps > (running?.size ?? 0)) latestMethod = {};
+  step.caller.frame.running?.delete(step);
+  if (--runningSteps === 0) noteLastStepEnded();
   retrying.delete(journal);
-}
-
-export function noteMethod(): void {
-  if (runningSteps > 0) latestMethod = {};
-}
-
-/** Returns whether another method may have changed what a try has read. */
-export function isOvertaken(current: Try): boolean {
-  return scheduler("isOlder", current, latestMethod);
 }
 
 function isStray({ current, outlived, promise }: Listener): boolean {

@@ -17,7 +17,7 @@ import {
 } from "../statuses.ts";
 import type { Meaning } from "../statuses.ts";
 import { scheduler } from "../tasks.ts";
-import { isRepeatable, mustAsk, undeclaredHostOf } from "./hosts.ts";
+import { isRepeatable, mustAsk, restsOnOwnKey, undeclaredHostOf } from "./hosts.ts";
 import type { Open, Request, State, Unknown, Unsent } from "./records.ts";
 
 const KINDS: Record<Meaning, ErrorKind | undefined> = {
@@ -136,11 +136,15 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
   return { is: "unknown", since, outcome, isTurnedAway };
 }
 
-/** Nothing but the receiver's word rules out a duplicate on a host that may ignore keys. */
-function reportTrustedStatus(request: Request): void {
-  if (undeclaredHostOf(request) === undefined) return;
-  const detail = `${request.kind} was resent after status ${request.trustedStatus}, so its host has it twice if that status was false; declare the host`;
-  scheduler("report", "ambiguous", labelOf(request.step), detail);
+/** Returns the assumption on which alone it rests that a resent write was not performed twice. */
+function assumptionOf(request: Request, answer: Message): string | undefined {
+  if (restsOnOwnKey(request)) return isStoredReplay(answer) ? undefined : "it ignores the script's key";
+  return request.trustedStatus !== undefined && undeclaredHostOf(request) !== undefined ? `its status ${request.trustedStatus} was false` : undefined;
+}
+
+function reportAssumption(request: Request, answer: Message): void {
+  const assumption = assumptionOf(request, answer);
+  if (assumption) scheduler("report", "ambiguous", labelOf(request.step), `${request.kind} was resent, so its host has it twice if ${assumption}; declare the host`);
 }
 
 export function beginAttempt(request: Request, call: Promise<unknown>, end: Promise<void>): void {
@@ -155,7 +159,7 @@ export function endAttempt(request: Request, open: Open, value: unknown, isThrow
   if (meaning === "success") {
     const since = open.before.is === "unknown" ? open.before.since : open.startedAt;
     request.state = { is: "answered", since, outcome: { value, isThrown }, parts: open.parts };
-    if (request.trustedStatus !== undefined && open.before.is === "unknown") reportTrustedStatus(request);
+    if (request.type === "http" && (open.before.is === "unknown" || (value as Message).repeated)) reportAssumption(request, value as Message);
   } else {
     request.state = stateAfterFailure(request, open, meaning, value, isThrown);
   }

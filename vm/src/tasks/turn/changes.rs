@@ -7,13 +7,15 @@
 mod assignments;
 mod authors;
 mod originals;
+mod overtaking;
 mod records;
 mod sharing;
 mod undo_log;
 
 use self::authors::{Author, Call, author_of, is_module_state_of_package};
 use self::originals::Original;
-use self::records::{LIBRARY_CHANGE_AT, Try, WRITES, WRITTEN, set};
+pub(super) use self::records::set;
+use self::records::{LIBRARY_CHANGE_AT, Try, WRITES, WRITTEN};
 use self::sharing::Risk;
 use super::Scheduler;
 use super::methods::{keep_original, originals_of};
@@ -39,9 +41,13 @@ pub(super) fn resume_undo_log(machine: &mut Machine<'_>) {
 pub(super) fn interest(machine: &Machine<'_>) -> Interest {
     let innermost = Try::around(machine, machine.state.scope).next();
     let other = undo_log::logging_try(machine).filter(|it| Some(*it) != innermost);
+    let latest = overtaking::latest_mark(machine);
     let boundary = match innermost {
-        Some(innermost) => is_watched(machine, innermost).then_some(innermost.scope),
-        None => originals_of_retry(machine).and_then(|_| method_of(machine, machine.state.scope)),
+        Some(innermost) => {
+            let has_younger = latest.is_some_and(|it| Some(it) != innermost.node(machine, "mark"));
+            (has_younger || is_watched(machine, innermost)).then_some(innermost.scope)
+        }
+        None => (retried_method(machine).into_iter().chain(latest)).max_by_key(|it| it.index()),
     };
     Interest {
         boundary,
@@ -55,7 +61,11 @@ fn is_watched(machine: &Machine<'_>, innermost: Try) -> bool {
         || Try::around(machine, Some(innermost.scope)).any(|it| it.is_unchanged(machine))
 }
 
-/// Outside steps, only the retry of a dead letter watches writes.
+fn retried_method(machine: &Machine<'_>) -> Option<HeapId> {
+    originals_of_retry(machine).and_then(|_| method_of(machine, machine.state.scope))
+}
+
+/// Outside steps, only the retry of a dead letter keeps the earlier values.
 fn originals_of_retry(machine: &Machine<'_>) -> Option<HeapId> {
     let mut scopes = scopes_from(machine, machine.state.scope);
     let task = scopes.find_map(|id| machine.node(id).slot(scope::TASK).as_node())?;
@@ -76,15 +86,20 @@ pub(super) fn note_write(
         return;
     };
     let innermost = Try::around(machine, machine.state.scope).next();
+    if author == Author::Script {
+        overtaking::note_write(machine, innermost);
+    }
     match (innermost, author) {
         (Some(innermost), Author::Script) => {
             note_own_write(machine, program, instance, innermost, target);
         }
+        (Some(innermost), Author::Library) if !is_watched(machine, innermost) => {}
         (Some(innermost), Author::Library) => {
             note_library_write(machine, program, instance, innermost, target);
         }
         (None, _) => {
             if let Some(originals) = originals_of_retry(machine)
+                && retried_method(machine).is_some_and(|it| target.index() < it.index())
                 && let Some(write) = Write::of(machine, target)
             {
                 keep_original(machine, program, originals, &write);

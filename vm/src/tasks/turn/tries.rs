@@ -6,6 +6,7 @@
 //! the difference. A try without failures therefore sets no further timers.
 
 use super::Scheduler;
+use super::changes::set;
 use super::randomness::called_package;
 use js::bytecode::standard::FileOrigin;
 use js::data::value::{HeapId, Value};
@@ -31,6 +32,16 @@ fn try_of(machine: &Machine<'_>, scope: Option<HeapId>) -> Option<HeapId> {
     property(machine, task, "attempt")?.as_node()
 }
 
+/// Tells the runtime that the next write may differ from its own repetition in a loop. An earlier release has no such record.
+fn note_draw_outside_steps(machine: &mut Machine<'_>) {
+    const HAS_DRAWN: &str = "hasDrawn";
+    let record = property(machine, Intrinsic::Runtime.id(), "outside").and_then(Slot::as_node);
+    let is_unset = |it: &HeapId| property(machine, *it, HAS_DRAWN) == Some(&Slot::Boolean(false));
+    if let Some(record) = record.filter(is_unset) {
+        set(machine, record, HAS_DRAWN, true.into());
+    }
+}
+
 /// Passes a clock reading or a random value through the current try, which records it or replaces it with a recorded one.
 /// Outside steps, a method without a caller does the same for the retry of its dead letter.
 pub(super) fn draw<'p>(
@@ -45,11 +56,15 @@ pub(super) fn draw<'p>(
     if origin == Some(FileOrigin::Runtime) && matches!(kind, DrawKind::Clock | DrawKind::Number) {
         return Ok(fresh);
     }
+    let current = try_of(machine, machine.state.scope);
+    if current.is_none() {
+        note_draw_outside_steps(machine);
+    }
     let has_room = |record: HeapId| {
         let left = property(machine, record, "drawsLeft").and_then(Slot::as_number);
         left.is_some_and(|left| left > 0.0)
     };
-    let (hook, record) = match try_of(machine, machine.state.scope) {
+    let (hook, record) = match current {
         Some(record) if has_room(record) => ("draw", Value::Node(record)),
         None if is_in_one_way_method => ("drawInMethod", Value::Undefined),
         _ => return Ok(fresh),

@@ -116,7 +116,12 @@ pub(super) fn reference_to(machine: &Machine<'_>, id: HeapId) -> Slot {
 }
 
 /// Bypasses `Machine::node_mut`, which has called this module.
-pub(super) fn set(machine: &mut Machine<'_>, record: HeapId, name: &str, value: Slot) {
+pub(in crate::tasks::turn) fn set(
+    machine: &mut Machine<'_>,
+    record: HeapId,
+    name: &str,
+    value: Slot,
+) {
     let properties = &mut machine.heap.nodes.get_mut(record).properties;
     properties.insert(&name.into(), value, Attributes::ALL);
 }
