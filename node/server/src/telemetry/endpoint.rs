@@ -48,7 +48,7 @@ pub(super) enum Protocol {
 
 impl Protocol {
     fn named(name: &str) -> anyhow::Result<Protocol> {
-        match name {
+        match name.to_ascii_lowercase().as_str() {
             "grpc" => Ok(Protocol::Grpc),
             "http/protobuf" => Ok(Protocol::HttpProtobuf),
             "http/json" => Ok(Protocol::HttpJson),
@@ -123,7 +123,8 @@ impl Endpoint {
         let timeout = timeout_ms
             .filter(|ms| *ms > 0)
             .map_or(DEFAULT_TIMEOUT, Duration::from_millis);
-        let is_compressed = match option("COMPRESSION").as_deref() {
+        let compression = option("COMPRESSION").map(|it| it.to_ascii_lowercase());
+        let is_compressed = match compression.as_deref() {
             None | Some("none") => false,
             Some("gzip") => true,
             Some(other) => bail!("unknown OTLP compression `{other}`; expected gzip or none"),
@@ -254,6 +255,10 @@ mod tests {
                 "POST https://cloud.langfuse.com/api/public/otel/v1/traces",
             ),
             ("ENDPOINT=a", "https://a:4317/"),
+            (
+                "ENDPOINT=a PROTOCOL=GRPC COMPRESSION=GZIP",
+                "https://a:4317/",
+            ),
             ("ENDPOINT=a TRACES_ENDPOINT=b", "https://b:4317/"),
             ("ENDPOINT=a SDK_DISABLED=TRUE", "off"),
             ("ENDPOINT=a TRACES_EXPORTER=none", "off"),
