@@ -58,14 +58,21 @@ impl Subjects {
         earlier: Option<&BTreeMap<Address, Plan>>,
     ) {
         while self.tasks.try_join_next().is_some() {}
+        // A stalled node may not learn of the next deploy, after which the shard would refuse its messages.
+        let is_withdrawn = self.gateway.groups().condition().is_withdrawn();
         let wanted = |name: &Address| {
             let subject = plans.get(name).and_then(Plan::shared_subject);
-            subject.filter(|_| !state.is_paused())
+            subject.filter(|_| !state.is_paused() && !is_withdrawn)
         };
         let is_outdated =
             |name: &Address, it: &mut Served| wanted(name) != Some(it.subject.as_str());
         for (name, served) in self.served.extract_if(.., is_outdated) {
             let ending = match plans.get(&name).map(|it| &it.subscription) {
+                Some(Subscription::Subject(subject))
+                    if is_withdrawn && *subject == served.subject =>
+                {
+                    Ending::Stop
+                }
                 Some(Subscription::Subject(_)) => Ending::Change,
                 _ => Ending::Removal,
             };

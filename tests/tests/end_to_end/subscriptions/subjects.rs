@@ -175,6 +175,45 @@ fn a_reader_that_hangs_is_replaced_and_its_gap_is_reported() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_reader_whose_disk_hangs_hands_over() {
+    let directory = tempfile::tempdir().unwrap();
+    let library = directory.path().join("flush_delay.so");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/operations/flush_delay.c");
+    let mut compiler = std::process::Command::new("cc");
+    compiler.args(["-shared", "-fPIC", source, "-o"]);
+    assert!(compiler.arg(&library).status().unwrap().success());
+    let delay_file = |at: usize| directory.path().join(format!("delay-{at}"));
+    let mut cluster = Cluster::start(3, &Options::default());
+    for (at, node) in cluster.nodes.iter_mut().enumerate() {
+        let variables = [
+            ("LD_PRELOAD", &library),
+            ("FLUSH_DELAY_FILE", &delay_file(at)),
+        ];
+        (node.variables)
+            .extend(variables.map(|(name, path)| (name.to_owned(), path.display().to_string())));
+        node.stop();
+        node.restart();
+    }
+    cluster.deploy(&[("tally.js", TALLY)]);
+    let stalled = reader(&cluster);
+    let port = cluster.bus().port();
+    let other = &cluster.nodes[(stalled + 1) % 3];
+    let last = while_publishing(port, |await_more| {
+        await_more(other);
+        std::fs::write(delay_file(stalled), "3600000").unwrap();
+        until("another node to read the subject", TIMEOUT, || {
+            (reader(&cluster) != stalled).then_some(())
+        });
+        await_more(other);
+    });
+    let tally = await_number(other, last);
+    assert_eq!((tally.skipped, tally.late), (0, 0));
+    assert!(has_metric(other, "troupe_subscription_gaps 0"));
+    std::fs::remove_file(delay_file(stalled)).unwrap();
+}
+
+#[test]
 fn a_reader_that_disappears_just_before_a_removal_leaves_a_gap() {
     let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[("tally.js", TALLY)]);

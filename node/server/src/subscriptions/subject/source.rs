@@ -30,7 +30,7 @@ pub(super) enum SubjectError {
 /// Why a node ends its part in a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::subscriptions) enum Ending {
-    /// The node stops.
+    /// The node stops, or has stalled.
     Stop,
     /// The worker still subscribes to a subject, but to another one, or this node may no longer read it.
     Change,
