@@ -190,11 +190,6 @@ fn start_with_stream(retention: &str) -> (Cluster, NatsClient) {
 fn start_with_three_orders(retention: &str) -> (Cluster, NatsClient) {
     let (cluster, mut client) = start_with_stream(retention);
     cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
-    // A stream with interest retention keeps no message before it has a consumer.
-    until("the consumer", TIMEOUT, || {
-        let all = jetstream(&mut client, "CONSUMER.LIST.ORDERS", &json!({}));
-        (all["total"] == 1).then_some(())
-    });
     order(&mut client, &[1, 2, 3]);
     await_orders(&cluster.any().http(), &[1, 2, 3]);
     (cluster, client)
@@ -380,6 +375,69 @@ fn a_removed_subscription_misses_no_message_silently() {
             subjects::await_report(cluster.any(), "has lost 2 messages of `jetstream:ORDERS`");
         }
     }
+}
+
+/// Stores orders in the stream, and deletes them before any reader can have seen them. No reader may be running.
+fn order_and_purge(client: &mut NatsClient, numbers: &[u64]) {
+    for number in numbers {
+        let order = json!({ "customer": "ann", "number": number }).to_string();
+        client.request("orders.new", &order, TIMEOUT).unwrap();
+    }
+    jetstream(client, "STREAM.PURGE.ORDERS", &Value::Null);
+}
+
+fn has_missed(node: &HttpClient, count: u64) -> bool {
+    let line = format!("troupe_subscription_missed_total {count}\n");
+    node.get("/metrics").text.contains(&line)
+}
+
+#[test]
+fn the_loss_of_a_quiet_stream_is_reported_once() {
+    let (mut cluster, mut client) = start_with_three_orders("limits");
+    cluster.nodes[0].kill();
+    order_and_purge(&mut client, &[4, 5]);
+    cluster.nodes[0].restart();
+    subjects::await_report(cluster.any(), "has lost 2 messages of `jetstream:ORDERS`");
+    order(&mut client, &[6]);
+    await_orders(&cluster.any().http(), &[1, 2, 3, 6]);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    order(&mut client, &[7]);
+    await_orders(&cluster.any().http(), &[1, 2, 3, 6, 7]);
+    assert!(has_missed(&cluster.any().http(), 0));
+}
+
+#[test]
+fn messages_that_were_deleted_before_the_first_subscription_are_no_gap() {
+    let (mut cluster, mut client) = start_with_stream("limits");
+    order_and_purge(&mut client, &[1, 2]);
+    cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
+    order(&mut client, &[3]);
+    await_orders(&cluster.any().http(), &[3]);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    order(&mut client, &[4]);
+    await_orders(&cluster.any().http(), &[3, 4]);
+    assert!(has_missed(&cluster.any().http(), 0));
+}
+
+#[test]
+fn a_stream_with_interest_retention_has_its_consumer_when_the_deploy_returns() {
+    let (cluster, mut client) = start_with_stream("interest");
+    cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
+    consumer(&mut client);
+}
+
+#[test]
+fn a_stream_that_is_created_after_the_deploy_discards_no_message_silently() {
+    let (mut cluster, mut client) = start_with_stream("limits");
+    jetstream(&mut client, "STREAM.DELETE.ORDERS", &Value::Null);
+    cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
+    cluster.nodes[0].kill();
+    make_stream_with_retention(&mut client, "interest");
+    order_and_purge(&mut client, &[1, 2]);
+    cluster.nodes[0].restart();
+    subjects::await_report(cluster.any(), "has lost 2 messages of `jetstream:ORDERS`");
 }
 
 #[test]

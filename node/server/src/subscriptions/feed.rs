@@ -22,6 +22,9 @@ const BATCHED_BYTES_MAX: usize = 4 << 10;
 /// The delay before a failed subscription is retried.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// A first reader that begins this soon is part of the deploy, which waits for it.
+pub(super) const DEPLOY_WINDOW: Duration = Duration::from_secs(2);
+
 /// Delivers a subject's messages to a worker until aborted. A queue group prevents duplicates if two nodes overlap.
 pub(super) async fn consume(
     gateway: Arc<Gateway>,

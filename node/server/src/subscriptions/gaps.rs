@@ -109,6 +109,13 @@ impl GapRecorder {
         self.new_gaps(worker).is_empty()
     }
 
+    /// Repeats [`GapRecorder::store_new`] until it succeeds.
+    pub(super) async fn await_stored(&self, gateway: &Gateway, worker: &Address) {
+        while !self.store_new(gateway, worker).await {
+            tokio::time::sleep(RECORD_EVERY).await;
+        }
+    }
+
     /// Makes one attempt to record each gap that is new or has grown.
     pub(super) async fn record(&self, gateway: &Gateway) {
         self.store(gateway, self.unrecorded()).await;

@@ -55,20 +55,30 @@ pub fn serve_subscriptions(
     })
 }
 
-/// Waits for the readers of the subjects that were added since `before`, so that a client can publish once its deploy has returned.
+/// Waits for the readers of the subscriptions that were added since `before`, so that a client can publish once its deploy has returned.
 pub(crate) async fn await_new_readers(
     gateway: &Gateway,
     egress: &EgressPolicy,
     before: &SystemState,
 ) {
     let state = gateway.system();
+    if state.is_paused() {
+        return;
+    }
     let (earlier, current) = (plans(before, egress), plans(&state, egress));
-    let added = current.iter().filter(|(name, plan)| {
-        let earlier = earlier.get(*name).and_then(Plan::shared_subject);
-        plan.shared_subject().is_some() && earlier.is_none() && !state.is_paused()
-    });
-    futures::future::join_all(added.map(|(name, _)| subject::await_first_reader(gateway, name)))
-        .await;
+    let waits =
+        (current.iter()).map(|(name, plan)| await_if_new(gateway, name, plan, earlier.get(name)));
+    futures::future::join_all(waits).await;
+}
+
+async fn await_if_new(gateway: &Gateway, name: &Address, plan: &Plan, earlier: Option<&Plan>) {
+    if plan.shared_subject().is_some() && earlier.and_then(Plan::shared_subject).is_none() {
+        subject::await_first_reader(gateway, name).await;
+    } else if let Some(stream) = plan.pulled_stream()
+        && earlier.and_then(Plan::pulled_stream) != Some(stream)
+    {
+        jetstream::await_first_reader(gateway, name, stream).await;
+    }
 }
 
 async fn follow(

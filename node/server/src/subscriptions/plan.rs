@@ -21,6 +21,14 @@ pub(super) struct Plan {
 }
 
 impl Plan {
+    /// Returns the stream, if a reader with a stored position reads it.
+    pub(super) fn pulled_stream(&self) -> Option<&str> {
+        match &self.subscription {
+            Subscription::Stream(stream) if self.is_allowed && self.has_position => Some(stream),
+            _ => None,
+        }
+    }
+
     /// Returns the subject, if any node can read it.
     pub(super) fn shared_subject(&self) -> Option<&str> {
         match &self.subscription {

@@ -3,7 +3,6 @@
 //! Each change of status is logged once, however often a subscription is retried.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -13,6 +12,7 @@ use transport::Address;
 use vm::options::Subscription;
 
 use super::gaps::GapRecorder;
+use crate::gateway::Gateway;
 
 const REFUSED: &str = "the NATS server rejects the subscription; it is retried until the permissions of this \
                        node's user allow it";
@@ -168,17 +168,26 @@ impl SubscriptionStatus {
         self.counters.rejected.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Reports a period in which a stream has lost messages, with their number if that is known.
-    pub(super) fn report_gap(&self, cause: GapCause, period_ms: Range<u64>, lost: u64) {
+    /// Reports that a stream has lost messages, with their number if that is known, and waits until the report would outlast a crash.
+    pub(super) async fn record_gap(
+        &self,
+        gateway: &Gateway,
+        cause: GapCause,
+        since_ns: u64,
+        lost: u64,
+    ) {
+        // The period ends now, because that starts the day for which it is listed.
+        let to_ms = gateway.groups().clock().cluster_ms();
         self.counters.missed.fetch_add(lost, Ordering::Relaxed);
         self.counters.gaps.add(SubjectGap {
             worker: self.worker.clone(),
             subject: self.source.clone(),
             cause,
-            from_ms: period_ms.start.min(period_ms.end),
-            to_ms: period_ms.end,
+            from_ms: (since_ns / 1_000_000).min(to_ms),
+            to_ms,
             lost,
         });
+        self.counters.gaps.await_stored(gateway, &self.worker).await;
     }
 
     pub(super) fn set_healthy(&self) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::record::StreamMark;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use transport::{Address, BusError, Headers, Subject};
 
@@ -204,6 +204,9 @@ pub(super) struct StreamInfo {
 
 #[derive(Debug, Deserialize)]
 struct StreamState {
+    messages: u64,
+    first_seq: u64,
+    first_ts: String,
     last_seq: u64,
     last_ts: String,
 }
@@ -211,6 +214,9 @@ struct StreamState {
 #[derive(Debug, Deserialize)]
 struct StreamConfig {
     retention: String,
+    #[serde(default)]
+    first_seq: u64,
+    mirror: Option<IgnoredAny>,
 }
 
 impl StreamInfo {
@@ -226,6 +232,19 @@ impl StreamInfo {
 
     pub(super) fn created_ns(&self) -> u64 {
         nanos_of(&self.created).unwrap_or(0)
+    }
+
+    /// Returns the number up to which the stream has no messages left.
+    pub(super) fn deleted_through(&self) -> u64 {
+        self.state.first_seq.saturating_sub(1)
+    }
+
+    /// Returns the number before the first message that the stream ever had. A mirror or a restored copy does not reveal it.
+    pub(super) fn origin(&self) -> Option<u64> {
+        let has_older_message =
+            self.state.messages > 0 && nanos_of(&self.state.first_ts) < nanos_of(&self.created);
+        let is_copy = self.config.mirror.is_some() || has_older_message;
+        (!is_copy).then(|| self.config.first_seq.saturating_sub(1))
     }
 
     /// Returns the mark of the last message that the stream has stored, even if that is deleted.

@@ -105,8 +105,9 @@ impl Delivery<'_> {
         }
     }
 
-    /// Stores the floor in a shard, so that it no longer depends on a consumer.
-    pub(super) async fn store_floor(&self, shard: ShardId) -> Result<(), StreamError> {
+    /// Stores the floor in the worker's home shard, so that it no longer depends on a consumer.
+    pub(super) async fn store_floor(&self) -> Result<(), StreamError> {
+        let shard = self.gateway.shard_of(&self.reader.name)?;
         match self.propose(shard, Vec::new()).await? {
             Outcome::StreamAccepted { .. } => Ok(()),
             Outcome::StreamPosition { .. } => Err(replaced()),

@@ -6,6 +6,7 @@
 
 mod consumer;
 mod delivery;
+mod losses;
 mod position;
 mod push;
 mod reader;
@@ -20,7 +21,7 @@ use cluster::ProgramId;
 use tokio::time::Instant;
 use transport::Address;
 
-use super::feed::RETRY_DELAY;
+use super::feed::{DEPLOY_WINDOW, RETRY_DELAY};
 use super::status::SubscriptionStatus;
 use crate::gateway::Gateway;
 use consumer::{Consumer, StreamError, stream_info};
@@ -28,6 +29,8 @@ use reader::Reader;
 
 /// The maximum delay between attempts to read a stream.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
+/// How often a deploy checks whether its reader has begun.
+const CHECK_EVERY: Duration = Duration::from_millis(50);
 
 /// Consumes a stream for a worker until the task is aborted. `program` is `None` while nodes of the last release may take over.
 pub(super) async fn consume(
@@ -58,6 +61,22 @@ pub(super) async fn consume(
         tokio::time::sleep(backoff).await;
         backoff = (2 * backoff).min(BACKOFF_MAX);
     }
+}
+
+/// Waits until a new subscription has begun, if its stream would discard messages before that. A later start reports a gap.
+pub(super) async fn await_first_reader(gateway: &Gateway, name: &Address, stream: &str) {
+    // The consumer proves nothing, because a NATS cluster lists it before it holds messages back.
+    let start = async {
+        loop {
+            match stream_info(gateway, stream).await {
+                Ok(info) if !info.needs_interest() => return,
+                Err(StreamError::Gone(_)) => return,
+                _ if position::has_floor(gateway, name, stream).await => return,
+                _ => tokio::time::sleep(CHECK_EVERY).await,
+            }
+        }
+    };
+    let _ = tokio::time::timeout(2 * DEPLOY_WINDOW, start).await;
 }
 
 /// Deletes the consumer of a worker whose subscription has been removed, unless the stream would then delete its backlog.

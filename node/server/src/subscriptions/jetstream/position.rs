@@ -79,6 +79,20 @@ pub(super) async fn take_over(
     })
 }
 
+/// Returns whether a reader has stored a floor, after which every loss is counted.
+pub(super) async fn has_floor(gateway: &Gateway, name: &Address, stream: &str) -> bool {
+    let Ok(home) = gateway.shard_of(name) else {
+        return false;
+    };
+    let read = Command::OpenStream(StreamReader {
+        name: name.clone(),
+        stream: stream.to_owned(),
+        epoch: ReaderEpoch::default(),
+    });
+    let outcome = gateway.propose(home, read).await;
+    matches!(outcome, Ok(Outcome::StreamPosition { record, .. }) if record.floor.is_some())
+}
+
 pub(super) fn replaced() -> StreamError {
     StreamError::refused("another node has begun to read the stream")
 }

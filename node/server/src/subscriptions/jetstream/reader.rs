@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::ops::Range;
 use std::sync::Arc;
 
 use cluster::ProgramId;
@@ -18,13 +17,14 @@ use super::consumer::{
     AFTER_UPGRADE, Consumer, ConsumerInfo, StreamError, StreamInfo, stream_info,
 };
 use super::delivery::{Delivery, Routed};
+use super::losses::Losses;
 use super::position::{locate, take_over};
 use super::push;
 use super::source::Source;
 use super::stored_message::{StoredMessage, acknowledge};
 use super::window::Window;
 use crate::gateway::{Gateway, GatewayError, InstanceSelector};
-use crate::subscriptions::feed::body;
+use crate::subscriptions::feed::{DEPLOY_WINDOW, body};
 use crate::subscriptions::status::SubscriptionStatus;
 
 /// The number of messages that a consumer delivers without their acknowledgements: more than a window and a pull.
@@ -86,10 +86,13 @@ impl Reader<'_> {
         let consumer = Consumer::pulling(gateway, name, self.stream);
         let floor = match position.floor {
             Some(floor) => locate(&consumer, floor, &stream).await?,
-            None => self.first_floor(&consumer).await?,
+            None => self.first_floor(&consumer, &stream).await?,
         };
         if let Some(since_ns) = (position.floor).and_then(|it| it.lost_since_ns(floor, &stream)) {
-            self.report_loss(GapCause::Replaced, since_ns, 0);
+            (self
+                .status
+                .record_gap(gateway, GapCause::Replaced, since_ns, 0))
+            .await;
         }
         let delivery = Delivery {
             gateway,
@@ -99,12 +102,13 @@ impl Reader<'_> {
             window: Window::new(floor, position.cut),
             status: self.status,
         };
-        delivery.store_floor(gateway.shard_of(name)?).await?;
-        // The messages that a stream has deleted before the first subscription were never meant for this worker.
-        let has_begun = floor.sequence > 0 || consumer.find().await?.is_some();
+        delivery.store_floor().await?;
         // The stored floor lags behind the first batch.
         let before_first = position.accepted.first().map(|it| it.sequence - 1);
-        let read = has_begun.then_some(floor.sequence).or(before_first);
+        let read = match floor.sequence {
+            0 => stream.origin().or(before_first),
+            sequence => Some(sequence),
+        };
         let info = self.prepare_consumer(&consumer, &stream, floor).await?;
         let epoch = delivery.reader.epoch.number;
         let source = Source::open(&consumer, info, (name, epoch), floor).await?;
@@ -134,14 +138,53 @@ impl Reader<'_> {
     }
 
     /// Returns the floor of a worker for which the shards have none. Only an earlier release kept the position in the consumer.
-    async fn first_floor(&self, consumer: &Consumer<'_>) -> Result<StreamMark, StreamError> {
+    async fn first_floor(
+        &self,
+        consumer: &Consumer<'_>,
+        stream: &StreamInfo,
+    ) -> Result<StreamMark, StreamError> {
         let drained = push::drain(self.gateway, self.name, self.stream, self.status).await?;
         let Some(sequence) = drained.or(consumer.position_after_upgrade().await?) else {
-            return Ok(StreamMark::default());
+            return self.begin(consumer, stream).await;
         };
         // The message itself may be deleted, and no message is later than the last.
         let last = stream_info(self.gateway, self.stream).await?.last();
         Ok(StreamMark { sequence, ..last })
+    }
+
+    /// Returns the floor of a new subscription. The messages that a stream has deleted before it were never meant for this worker.
+    async fn begin(
+        &self,
+        consumer: &Consumer<'_>,
+        stream: &StreamInfo,
+    ) -> Result<StreamMark, StreamError> {
+        let (gateway, start) = (self.gateway, StreamMark::default());
+        let installed_ms = (gateway.system().programs.get(&self.program)).map(|it| it.installed_ms);
+        let installed_ms = installed_ms.unwrap_or(0);
+        let installed_ns = installed_ms * 1_000_000;
+        if stream.created_ns() > installed_ns {
+            return Ok(start);
+        }
+        // A stream with interest retention keeps discarding messages until the consumer exists.
+        self.prepare_consumer(consumer, stream, start).await?;
+        let current = stream_info(gateway, self.stream).await?;
+        if current.created != stream.created {
+            return Err(StreamError::Gone("the stream was recreated".to_owned()));
+        }
+        let waited_ms = (gateway.groups().clock().cluster_ms()).saturating_sub(installed_ms);
+        let is_late = u128::from(waited_ms) > DEPLOY_WINDOW.as_millis();
+        let sequence = current.deleted_through();
+        if is_late
+            && sequence > 0
+            && stream.needs_interest()
+            && current.last().time_ns > installed_ns
+        {
+            (self
+                .status
+                .record_gap(gateway, GapCause::Deleted, installed_ns, 0))
+            .await;
+        }
+        Ok(StreamMark { sequence, ..start })
     }
 
     /// Creates the consumer if it is missing, and acknowledges the messages that an earlier reader left unacknowledged.
@@ -191,52 +234,31 @@ impl Reader<'_> {
         Ok(info)
     }
 
-    /// Reports the messages that the stream has deleted, unless an earlier reader has delivered them.
-    fn report_gap(&self, accepted: &BTreeSet<StreamMark>, gap: Range<u64>, since_ns: u64) {
-        if gap.is_empty() {
-            return;
-        }
-        let delivered = accepted.iter().filter(|it| gap.contains(&it.sequence));
-        let count = (gap.end - gap.start).saturating_sub(delivered.count() as u64);
-        if count > 0 {
-            self.report_loss(GapCause::Deleted, since_ns, count);
-        }
-    }
-
-    /// The period ends now, because that starts the day for which it is listed.
-    fn report_loss(&self, cause: GapCause, since_ns: u64, count: u64) {
-        let now_ms = self.gateway.groups().clock().cluster_ms();
-        (self.status).report_gap(cause, since_ns / 1_000_000..now_ms, count);
-    }
-
     /// Passes the messages of the stream to the queues of their shards, as far as the window allows. `read` is the number of the last
     /// message before them.
     async fn distribute(
         &self,
         mut source: Source<'_>,
-        mut read: Option<u64>,
+        read: Option<u64>,
         router: Arc<Router>,
         delivery: &Delivery<'_>,
         queues: &[mpsc::UnboundedSender<Routed>],
     ) -> Result<Infallible, StreamError> {
         let window = &delivery.window;
-        let mut read_ns = window.floor().0.time_ns.max(delivery.created_ns);
+        let mut losses = Losses::new(delivery, &router.accepted, read);
         loop {
+            losses.note_deleted(source.read_through()).await;
+            losses.store_floor().await?;
             let messages = source.next(window.floor().0).await?;
             if messages.is_empty() {
                 continue;
-            }
-            for StoredMessage { mark, .. } in &messages {
-                if let Some(previous) = read.replace(mark.sequence) {
-                    self.report_gap(&router.accepted, previous + 1..mark.sequence, read_ns);
-                }
-                read_ns = mark.time_ns;
             }
             let router = Arc::clone(&router);
             let route_all = move || messages.into_iter().map(|it| router.route(it)).collect();
             let routed = tokio::task::spawn_blocking(route_all).await;
             let verdicts: Result<Vec<_>, GatewayError> = routed.map_err(StreamError::refused)?;
             for (mark, verdict) in verdicts? {
+                losses.note_read(mark).await;
                 let (reply, word) = match verdict {
                     Verdict::Deliver(routed) => {
                         window.add(mark, routed.message.bytes()).await;
@@ -252,6 +274,7 @@ impl Reader<'_> {
                             "cannot deliver a stream message to the worker"
                         );
                         self.status.count_rejected();
+                        losses.note_dropped(mark);
                         (reply, "+TERM")
                     }
                 };

@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use transport::{Address, Pattern, Subject, SubscribeOptions, Subscription};
 
-use super::consumer::{Consumer, ConsumerInfo, StreamError};
+use super::consumer::{Consumer, ConsumerInfo, StreamError, stream_info};
 use super::stored_message::{StoredMessage, acknowledge};
 
 /// The limits of one pull. The bytes are well below those at which NATS disconnects a slow client.
@@ -112,6 +112,11 @@ impl<'a> Source<'a> {
         Ok(messages)
     }
 
+    /// Returns the number up to which all messages have been returned, or have been deleted.
+    pub(super) fn read_through(&self) -> u64 {
+        self.read.sequence
+    }
+
     fn advance(&mut self, mark: StreamMark) {
         self.read = self.read.followed_by(mark);
     }
@@ -136,10 +141,8 @@ impl<'a> Source<'a> {
                 }
             }
         }
-        if !messages.is_empty() {
-            // The numbers may belong to a new stream by now.
-            self.consumer_info().await?;
-        }
+        // The numbers may belong to a new stream by now.
+        self.consumer_info().await?;
         Ok(messages)
     }
 
@@ -172,7 +175,10 @@ impl<'a> Source<'a> {
         pull.is_empty &= received.is_empty();
         self.was_empty = pull.is_empty;
         if has_ended && pull.is_empty {
-            self.delivered = self.consumer_info().await?.delivered_through();
+            // On a quiet stream, no later message reveals those that were deleted.
+            let stream = stream_info(self.consumer.gateway, self.consumer.stream).await?;
+            let delivered = self.consumer_info().await?.delivered_through();
+            self.delivered = delivered.max(stream.deleted_through());
             tokio::time::sleep_until(pull.started + PULL_INTERVAL_MIN).await;
         } else if !has_ended && pull.messages_left > 0 {
             self.pull = Some(pull);

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use transport::{Address, BusError, SubscribeOptions};
 
-use super::feed::RETRY_DELAY;
+use super::feed::{DEPLOY_WINDOW, RETRY_DELAY};
 use crate::gateway::Gateway;
 use reader::{Reader, close_for_absent_reader};
 pub(super) use source::{Ending, Source};
@@ -26,8 +26,6 @@ use source::{Role, SubjectError};
 pub use timing::ReaderTiming;
 use vacancy::{PING_EVERY, await_vacancy, ping};
 
-/// A first reader that begins this soon is part of the deploy, which waits for it.
-const DEPLOY_WINDOW: Duration = Duration::from_secs(2);
 /// How long the reader of a removed subscription may take to end, and its shard to elect a leader.
 const LAST_READER_PATIENCE: Duration = Duration::from_secs(600);
 
