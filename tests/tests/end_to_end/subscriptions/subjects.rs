@@ -366,7 +366,10 @@ fn a_reader_that_stops_counts_the_backlog_that_it_cannot_commit_and_still_hands_
     cluster.nodes[stopped].stop();
     publish(&mut client, BURST + 1);
     let other = &cluster.nodes[(stopped + 1) % 3];
-    let Tally { skipped, late, .. } = await_number(other, BURST + 1);
+    // The worker must first get through the slow messages that were committed.
+    let Tally { skipped, late, .. } = until("the last number", 5 * TIMEOUT, || {
+        tally(other).filter(|it| it.last > BURST)
+    });
     assert!(skipped > 1 && late == 0);
     await_report(other, &format!("has lost {skipped} messages"));
     assert!(has_metric(other, "troupe_subscription_gaps 1"));
