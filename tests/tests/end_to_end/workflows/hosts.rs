@@ -116,7 +116,11 @@ fn a_declaration_is_not_withdrawn_while_runs_would_keep_it() {
     request["migrate"] = json!({ "follow": true });
     let refused = node.post("/v1/programs", &request);
     assert!(refused.status >= 400, "{}", refused.text);
-    assert!(refused.text.contains("would still resend writes to 127.0.0.1"));
+    assert!(
+        refused
+            .text
+            .contains("would still resend writes to 127.0.0.1")
+    );
     request["migrate"] = json!({});
     node.post("/v1/programs", &request).expect(200);
 }
