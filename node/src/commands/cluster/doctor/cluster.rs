@@ -153,12 +153,13 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
         ),
         "replica" => (
             "replica",
-            "a damaged replica is rebuilt automatically from an intact leader; if this persists, see the node's \
-             log and the error code's page",
+            "a damaged replica is rebuilt automatically from an intact leader, but one that has stopped waits for \
+             you; see the node's log and the error code's page",
         ),
         "clock" => (
             "clocks",
-            "correct the clock; if it is right, run `troupe cluster confirm-clocks`",
+            "correct the clock; if it is right and ahead of the cluster's time, run `troupe cluster \
+             confirm-clocks`; only a restore moves the cluster's time back",
         ),
         "subscription" => (
             "subscription",
