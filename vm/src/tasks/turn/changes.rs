@@ -14,12 +14,11 @@ mod undo_log;
 
 use self::authors::{Author, Call, author_of, is_module_state_of_package};
 use self::originals::Original;
-pub(super) use self::records::set;
 use self::records::{LIBRARY_CHANGE_AT, Try, WRITES, WRITTEN};
 use self::sharing::Risk;
 use super::Scheduler;
 use super::methods::{keep_original, originals_of};
-use super::tries::property;
+use super::tries::{property, set};
 use super::writes::{Write, method_of, scopes_from};
 use crate::program::Program;
 use js::bytecode::standard::FileOrigin;

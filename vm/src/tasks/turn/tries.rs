@@ -6,13 +6,12 @@
 //! the difference. A try without failures therefore sets no further timers.
 
 use super::Scheduler;
-use super::changes::set;
 use super::randomness::called_package;
 use js::bytecode::standard::FileOrigin;
 use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::layout::{promise, scope, wait};
-use js::image::{Flags, Intrinsic, Slot};
+use js::image::{Attributes, Flags, Intrinsic, Slot};
 use js::machine::Machine;
 use js::machine::host::DrawKind;
 use js::machine::standard::{Completion, Destination};
@@ -23,6 +22,12 @@ pub(super) fn property<'m>(
     name: &str,
 ) -> Option<&'m Slot> {
     Some(&machine.node(object).properties.get(&name.into())?.value)
+}
+
+/// Writes to a record of the runtime without the write barrier, which itself uses this.
+pub(super) fn set(machine: &mut Machine<'_>, record: HeapId, name: &str, value: Slot) {
+    let properties = &mut machine.heap.nodes.get_mut(record).properties;
+    properties.insert(&name.into(), value, Attributes::ALL);
 }
 
 /// Returns the record of the innermost try around a scope.

@@ -3,8 +3,8 @@
 //! Such a slot is the try's own: it can change it further, and the next try finds the earlier value again. Other code may read it,
 //! because a draft is meant to be replaced. If other code writes it, the assignment counts as a change.
 
-use super::records::{Try, reference_to, set};
-use crate::tasks::turn::tries::property;
+use super::records::{Try, reference_to};
+use crate::tasks::turn::tries::{property, set};
 use js::data::value::HeapId;
 use js::image::{Class, Slot};
 use js::machine::Machine;

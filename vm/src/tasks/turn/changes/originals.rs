@@ -3,10 +3,10 @@
 //! Nothing shows whether such a change fills a cache or queues an event, and nearly every package fills caches. Undoing is right
 //! for both.
 
-use super::records::{LIBRARY_CHANGE_AT, Try, reference_to, set};
+use super::records::{LIBRARY_CHANGE_AT, Try, reference_to};
 use crate::program::Program;
 use crate::tasks::table::Location;
-use crate::tasks::turn::tries::property;
+use crate::tasks::turn::tries::{property, set};
 use js::data::value::HeapId;
 use js::image::{Class, Entries, Entry, HeapNode, List, Slot};
 use js::machine::Machine;

@@ -1,7 +1,7 @@
 //! Records that the script has changed data which a running try may have read. `runtime/api/retries/overtaking.ts` has the record.
 
-use super::records::{Try, set};
-use crate::tasks::turn::tries::property;
+use super::records::Try;
+use crate::tasks::turn::tries::{property, set};
 use js::data::value::HeapId;
 use js::image::{Intrinsic, Slot};
 use js::machine::Machine;

@@ -1,10 +1,10 @@
 //! Reads and writes the record of a try. `runtime/api/retries/records.ts` describes its properties.
 
-use crate::tasks::turn::tries::property;
+use crate::tasks::turn::tries::{property, set};
 use crate::tasks::turn::writes::scopes_from;
 use js::data::value::HeapId;
 use js::image::layout::scope;
-use js::image::{Attributes, Class, HeapNode, Payload, Slot};
+use js::image::{Class, HeapNode, Payload, Slot};
 use js::machine::Machine;
 
 const CHANGED_AT: &str = "changedAt";
@@ -113,15 +113,4 @@ pub(super) fn reference_to(machine: &Machine<'_>, id: HeapId) -> Slot {
         Class::Variable => Slot::Variable(id),
         _ => Slot::Node(id),
     }
-}
-
-/// Bypasses `Machine::node_mut`, which has called this module.
-pub(in crate::tasks::turn) fn set(
-    machine: &mut Machine<'_>,
-    record: HeapId,
-    name: &str,
-    value: Slot,
-) {
-    let properties = &mut machine.heap.nodes.get_mut(record).properties;
-    properties.insert(&name.into(), value, Attributes::ALL);
 }

@@ -4,10 +4,10 @@
 //! is right only while no other code can have relied on them. An instance therefore has at most one open log. When a log is
 //! *closed*, whatever differs counts as a change.
 
-use super::records::{Try, set};
+use super::records::Try;
 use super::{assignments, originals};
 use crate::program::Program;
-use crate::tasks::turn::tries::property;
+use crate::tasks::turn::tries::{property, set};
 use js::image::{Intrinsic, Slot};
 use js::machine::Machine;
 
