@@ -140,10 +140,15 @@ impl HttpClient {
         body: &str,
     ) -> Result<Response, ureq::Error> {
         let response = self.send(method, &format!("{}{path}", self.url), headers, body)?;
-        match response.headers.iter().find(|(name, _)| name == "location") {
-            Some((_, url)) if response.status == 307 => self.send(method, url, headers, body),
-            _ => Ok(response),
+        let url = match response.headers.iter().find(|(name, _)| name == "location") {
+            Some((_, path)) if path.starts_with('/') => format!("{}{path}", self.url),
+            Some((_, url)) => url.clone(),
+            None => return Ok(response),
+        };
+        if response.status == 307 {
+            return self.send(method, &url, headers, body);
         }
+        Ok(response)
     }
 
     fn send(

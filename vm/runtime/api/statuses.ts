@@ -77,7 +77,7 @@ export function asksForRetry({ status, headers }: Message): boolean {
  */
 export function mayBeFromProxy(answer: Message, elapsed: number): boolean {
   const headers = (answer.headers ?? {}) as Message;
-  const isPage = answer.base64 !== undefined || !/^\s*(\{|null$|$)/.test(bodyOf(answer));
+  const isPage = answer.base64 !== undefined || !/^\s*([{["]|null$|$)/.test(bodyOf(answer));
   return isPage || elapsed > PROMPT_MS || headers.via !== undefined || headers["proxy-status"] !== undefined;
 }
 

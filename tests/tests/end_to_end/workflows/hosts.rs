@@ -124,3 +124,41 @@ fn a_declaration_is_not_withdrawn_while_runs_would_keep_it() {
     request["migrate"] = json!({});
     node.post("/v1/programs", &request).expect(200);
 }
+
+#[test]
+fn a_run_that_backs_off_stops_visibly_after_a_migration_withdraws_the_declaration() {
+    let provider = HttpServer::start(|_| {
+        Some("HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\n\r\n".to_owned())
+    });
+    let cluster = Cluster::single(&Options {
+        settings: format!("http_allow = [\"{}\"]\n", provider.host()),
+        ..Options::default()
+    });
+    let node = cluster.any().http();
+    let request = |version: &str, is_idempotent: bool| {
+        let hosts = json!({ "127.0.0.1": { "idempotent": is_idempotent } });
+        let mut request = deploy_request(version, &hosts);
+        let source = request["files"][0]["source"].as_str().unwrap();
+        let slow = source.replace(
+            "    });",
+            "    }, { retry: { backoff: '1h', most: '1h' } });",
+        );
+        request["files"][0]["source"] = json!(slow);
+        request["migrate"] = json!({});
+        request
+    };
+    node.post("/v1/programs", &request("old", true)).expect(200);
+    let input = json!({ "key": "a", "config": format!("http://{}/", provider.host()) });
+    node.post("/v1/workers/Report/instances", &input);
+    let path = "/v1/workers/Report/instances/a";
+    node.post(&format!("{path}/messages"), &json!({ "type": "begin" }));
+    await_status(&node, "a", "backing-off");
+    node.post("/v1/programs", &request("new", false))
+        .expect(200);
+    let moved = node.get(path);
+    let call = moved.body["calls"][0]["id"].as_str().expect(&moved.text);
+    node.post(&format!("{path}/calls/{call}/retry"), &Value::Null);
+    let stopped = await_status(&node, "a", "suspended");
+    assert_eq!(stopped["error"]["code"], "E0362");
+    assert_eq!(provider.requests().len(), 1);
+}

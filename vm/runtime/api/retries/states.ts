@@ -159,7 +159,7 @@ export function endAttempt(request: Request, open: Open, value: unknown, isThrow
   if (meaning === "success") {
     const since = open.before.is === "unknown" ? open.before.since : open.startedAt;
     request.state = { is: "answered", since, outcome: { value, isThrown }, parts: open.parts };
-    if (request.type === "http" && (open.before.is === "unknown" || (value as Message).repeated)) reportAssumption(request, value as Message);
+    if (request.type === "http" && (open.before.is === "unknown" || (value as Message | null)?.repeated)) reportAssumption(request, (value ?? {}) as Message);
   } else {
     request.state = stateAfterFailure(request, open, meaning, value, isThrown);
   }

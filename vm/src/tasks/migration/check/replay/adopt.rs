@@ -188,8 +188,13 @@ impl Replay<'_> {
             })
     }
 
-    /// Returns the replay as a run, unless it holds the address of a child that does not exist.
+    /// Returns the replay as a run, unless it holds the address of a child that does not exist, or has stopped for a new decision.
     pub(crate) fn adopt(&self, core: &RunCore, actual: &Table) -> Option<Adopted> {
+        // A migration suspends no run, so nobody would see a question that only the replay has asked.
+        let mut sleeps = actual.waits.iter().filter(|it| it.kind == wait::SLEEP);
+        if self.needs_operator && sleeps.all(|it| it.timer.is_some()) {
+            return None;
+        }
         let mut children = self.pairs.iter().filter(|(old, _)| old.form == Form::Child);
         if self.run.core.spawns > core.spawns || children.any(|(old, new)| old.to != new.to) {
             return None;

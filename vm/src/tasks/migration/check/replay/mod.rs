@@ -68,6 +68,8 @@ pub(super) struct Replay<'a> {
     made_up: VecDeque<Input>,
     /// The number of parts that the current turn has needed beyond those of the run.
     extra_parts: u64,
+    /// Whether its latest turn has left a step waiting for a decision.
+    needs_operator: bool,
     pub(super) has_made_up_replies: bool,
     pub(super) findings: Vec<Finding>,
     /// What the new code would have done, if it would not be where the run is.
@@ -113,6 +115,7 @@ impl<'a> Replay<'a> {
             held: VecDeque::new(),
             made_up: VecDeque::new(),
             extra_parts: 0,
+            needs_operator: false,
             has_made_up_replies: false,
             findings: Vec::new(),
             divergence: None,
@@ -288,6 +291,7 @@ impl<'a> Replay<'a> {
         let first_call = core.calls;
         let turn = run_tasks(self.side, core, tasks, input, &context, Default::default());
         self.instructions += turn.used.instructions;
+        self.needs_operator = (turn.notes.iter()).any(|it| matches!(it, Note::NeedsOperator(_)));
         self.divergence = match &turn.outcome {
             _ if self.instructions > INSTRUCTIONS_MAX => {
                 Some("needs too many instructions for a replay".to_owned())
