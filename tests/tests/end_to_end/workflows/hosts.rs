@@ -152,7 +152,9 @@ fn a_run_that_backs_off_stops_visibly_after_a_migration_withdraws_the_declaratio
     node.post("/v1/workers/Report/instances", &input);
     let path = "/v1/workers/Report/instances/a";
     node.post(&format!("{path}/messages"), &json!({ "type": "begin" }));
-    await_status(&node, "a", "backing-off");
+    until("the backoff", TIMEOUT, || {
+        (node.get(path).body["calls"][0]["attempts"].as_u64()).filter(|it| *it > 0)
+    });
     node.post("/v1/programs", &request("new", false))
         .expect(200);
     let moved = node.get(path);
