@@ -35,6 +35,8 @@ pub struct Dispatch {
     pub attempt: u32,
     /// Whether the service may already have received a request with this idempotency key.
     pub may_repeat: bool,
+    /// Whether this very attempt may have been sent already. No history shows such a repetition.
+    pub repeats_attempt: bool,
     /// The maximum number of attempts; `None` to retry until the request expires.
     pub attempts: Option<u32>,
     /// The expiry time, in milliseconds of shard time.

@@ -28,6 +28,8 @@ const WRITES = {
     const startedAt = Date.now();
     for (const item of [1, 2, 3]) await step("comment", () => write("comments", { item, startedAt })).catch(() => {});
   },
+  mail: () => step("mail", () => service("Mail", { timeout: "1s" }).send()),
+  safeMail: () => step("mail", () => service("Mail", { timeout: "1s" }).send(), { idempotent: true }),
   connection: () => step("connect", () => write("connections", { name: "crm", grant_type: "client_credentials" })),
   token: () => step("login", () => write("oauth/token", { grant_type: "client_credentials" })),
   sms: () => step("sms", async () => void await fetch("https://sms.example/messages", { method: "POST" })),
@@ -62,6 +64,7 @@ const ROUNDS = {
   lettersOfSdk: () => step("charge", () => pay("letters")).then(ship),
   numberOfSdk: () => step("charge", () => pay("random")).then(ship),
   timeOfSdk: () => step("charge", () => pay("time")).then(ship),
+  secondsOfSdk: () => step("charge", () => pay("seconds")).then(ship),
   idInsideStep: () => step("all", () => repeat(async () => {
     await post("charges", { id: crypto.randomUUID() });
     await get("slow", soon());

@@ -21,6 +21,14 @@ test.each([[200, 1], [{ headers: { "idempotent-replayed": "true" } }, 0]])("a re
   expect([endOf(worker), requests.length, worker.unresolved.length]).toEqual(["completed", 2, reports]);
 });
 
+test.each([["mail", undefined, 1], ["mail", 503, 0], ["safeMail", undefined, 0]])("a service's repetition is reported: %s, %s", async (form, status, reports) => {
+  const worker = new Write({ input: form });
+  let count = 0;
+  await worker.answer("Mail", () => (++count > 1 ? "sent" : status && refuse(status)));
+  await worker.advance("1m");
+  expect([worker.result, count, worker.unresolved.length]).toEqual(["sent", 2, reports]);
+});
+
 test("a time that is read before a batch does not stop the items after a refused one", async () => {
   const { worker, requests } = await run(Write, "timedBatch", [200, 422]);
   expect([endOf(worker), requests.length]).toEqual(["completed", 3]);
@@ -52,7 +60,7 @@ test("a request for a token is resent although it has JSON", async () => {
 test.each([
   "timeBeforeRead", "timeOutsideSteps", "idOutsideSteps",
   "idOfOuterStep", "idOfPackage", "idOfPool", "idOfFilledPool", "uuidOfSdk", "bytesOfSdk", "lettersOfSdk", "numberOfSdk",
-  "timeOfSdk", "idInsideStep", "caughtInside", "caughtBeforeRequest", "settled", "raced", "returnedResponse",
+  "timeOfSdk", "secondsOfSdk", "idInsideStep", "caughtInside", "caughtBeforeRequest", "settled", "raced", "returnedResponse",
 ])("a loop charges once: %s", async form => {
   const worker = new Loop({ input: form });
   const requests = await serve(worker, ({ path }) => (path === "slow" ? SILENT : path === "busy" ? 503 : 200));

@@ -79,6 +79,7 @@ fn dispatch_of(call: &ServiceCall) -> Dispatch {
         key: vm::StepKey(call.stamp.id.0),
         attempt: call.attempt + 1,
         may_repeat: false,
+        repeats_attempt: false,
         attempts: None,
         until_ms: call.expires_ms,
         deadline_ms: None,

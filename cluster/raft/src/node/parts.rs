@@ -67,6 +67,7 @@ pub(super) fn router(
         fitness: watch::Sender::default(),
         stall_ms: AtomicU64::new(0),
         handed_over: tokio::sync::watch::Sender::new(false),
+        repeats: crate::routing::repeats::Repeats::default(),
     })
 }
 

@@ -6,6 +6,7 @@
 mod backoff;
 mod forwarding;
 mod removal;
+pub(crate) mod repeats;
 mod withdrawal;
 
 use std::sync::Arc;
@@ -57,6 +58,8 @@ pub struct Router {
     pub(crate) stall_ms: AtomicU64,
     /// Has a receiver for each request that this node is finishing for the next leader. `true` ends them.
     pub(crate) handed_over: watch::Sender<bool>,
+    /// The requests that this node has recently sent to services a second time.
+    pub(crate) repeats: repeats::Repeats,
 }
 
 impl Router {

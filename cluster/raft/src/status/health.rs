@@ -64,6 +64,7 @@ impl Overview {
                 .flat_map(|list| list()),
         );
         problems.extend(self.turns.problems());
+        problems.extend(self.router.repeats.problems());
         let system = self.router.states.borrow().clone();
         problems.extend(self.network.stalled_transfers(&system));
         problems.sort_by_key(|problem| problem.is_warning);

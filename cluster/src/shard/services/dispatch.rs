@@ -207,6 +207,7 @@ fn dispatch_of(records: &Records, request: &RequestRecord) -> Result<Dispatch, S
         key,
         attempt: request.attempts + 1,
         may_repeat: is_repeat(request),
+        repeats_attempt: false,
         attempts: attempts_of(message),
         until_ms: request.expires_ms,
         deadline_ms: deadline_of(message).map(|deadline_ms| deadline_ms.min(request.expires_ms)),

@@ -316,3 +316,28 @@ fn a_handler_outlives_its_node_and_a_deferred_request_its_host() {
     assert_eq!(result(&node, "a")["result"], 5);
     assert_eq!(chunks(&node, "a"), [json!([0]), json!([1])]);
 }
+
+#[test]
+fn a_request_that_a_new_leader_sends_again_is_reported() {
+    let mut cluster = Cluster::start(1, &Options::default());
+    cluster.deploy(&[READER]);
+    let mut host = Host::connect(&cluster.nodes[0].url(), 1);
+    start(&cluster.any().http(), "a");
+    let first = host.expect("request");
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    let mut host = Host::connect(&cluster.nodes[0].url(), 1);
+    assert_eq!(host.expect("request")["key"], first["key"]);
+    until("the report", TIMEOUT, || {
+        let doctor = tests::cluster::troupe(&["doctor", "--url", &cluster.any().url()]);
+        (doctor
+            .stdout
+            .contains("of the requests to the service Model"))
+        .then_some(())
+    });
+    assert!(
+        cluster.nodes[0]
+            .output()
+            .contains(first["key"].as_str().unwrap())
+    );
+}

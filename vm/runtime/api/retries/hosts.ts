@@ -50,10 +50,10 @@ export function mustAsk(request: Request): boolean {
   return knownSafety(request) === false;
 }
 
-/** Returns whether only a key that the script has written, perhaps by habit, suggests that the host honours keys. */
-export function restsOnOwnKey(request: Request): boolean {
-  const { outgoing, step, kind } = request;
-  if (outgoing?.keyHeader === undefined || outgoing.libraryKey !== undefined || !/^(POST|PATCH) /.test(kind)) return false;
+/** Returns whether a repetition is safe only if the receiver honours keys, which nobody has declared. */
+export function restsOnKey(request: Request): boolean {
+  const { outgoing, step, kind, type } = request;
+  if (type !== "service" && (outgoing?.keyHeader === undefined || !/^(POST|PATCH) /.test(kind))) return false;
   return option(step, "idempotent") === undefined && !step.options.rerun && !request.isForToken && declarationOf(request) === undefined;
 }
 

@@ -248,6 +248,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "li
   hasConsent?: boolean;
   /** The status with which the receiver has last said that it had not begun the work, or has asked for a retry. */
   trustedStatus?: number;
+  /** Whether an attempt that may have arrived has ended without any answer. */
+  wasUnanswered?: boolean;
   /** Set between the resume of a run that had stopped at its answer, and the next delivery of that answer. */
   resume?: { decision: Decision | undefined };
   /** Whether it is resent because the run has been resumed after its refusal. */

@@ -270,8 +270,8 @@ export function continueDoubt(request: Request): boolean {
   const isEqual = (it: Request): boolean => it.state.is !== "open" && it.hash === request.hash && hasEqualHeaders(it, request);
   const earlier = options.repeat || options.key !== undefined ? undefined : takeDoubt(caller.frame, isEqual);
   if (!earlier) return false;
-  const { key, firstKey, state, isReported, hasConsent, trustedStatus } = earlier;
-  Object.assign(request, { key, firstKey, state, isReported, hasConsent, trustedStatus });
+  const { key, firstKey, state, isReported, hasConsent, trustedStatus, wasUnanswered } = earlier;
+  Object.assign(request, { key, firstKey, state, isReported, hasConsent, trustedStatus, wasUnanswered });
   return true;
 }
 

@@ -17,7 +17,7 @@ import {
 } from "../statuses.ts";
 import type { Meaning } from "../statuses.ts";
 import { scheduler } from "../tasks.ts";
-import { isRepeatable, mustAsk, restsOnOwnKey, undeclaredHostOf } from "./hosts.ts";
+import { isRepeatable, mustAsk, restsOnKey, undeclaredHostOf } from "./hosts.ts";
 import type { Open, Request, State, Unknown, Unsent } from "./records.ts";
 
 const KINDS: Record<Meaning, ErrorKind | undefined> = {
@@ -132,19 +132,23 @@ function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value
   const hadEarlierAttempt = before.is === "unknown" || answer.repeated === true;
   if (meaning !== "transient" && !hadEarlierAttempt && !isRedirect) return { is: "unsent", outcome };
   if (meaning === "transient" && request.hasConsent) request.trustedStatus = status;
+  if (meaning === "transient" && status === undefined) request.wasUnanswered = true;
   const isTurnedAway = request.hasConsent && (before.is === "unknown" ? before.isTurnedAway : answer.repeated !== true);
   return { is: "unknown", since, outcome, isTurnedAway };
 }
 
-/** Returns the assumption on which alone it rests that a resent write was not performed twice. */
+/** Returns the assumption on which alone it rests that a resent write was not performed twice, and how to confirm it. */
 function assumptionOf(request: Request, answer: Message): string | undefined {
-  if (restsOnOwnKey(request)) return isStoredReplay(answer) ? undefined : "it ignores the script's key";
-  return request.trustedStatus !== undefined && undeclaredHostOf(request) !== undefined ? `its status ${request.trustedStatus} was false` : undefined;
+  // A service that answers with a transient status asks for the resend.
+  if (request.type === "service") return request.wasUnanswered && restsOnKey(request) ? "it ignores keys; give the step `idempotent`" : undefined;
+  if (restsOnKey(request)) return isStoredReplay(answer) ? undefined : "it ignores keys; declare the host";
+  const isTrusted = request.trustedStatus !== undefined && undeclaredHostOf(request) !== undefined;
+  return isTrusted ? `its status ${request.trustedStatus} was false; declare the host` : undefined;
 }
 
 function reportAssumption(request: Request, answer: Message): void {
   const assumption = assumptionOf(request, answer);
-  if (assumption) scheduler("report", "ambiguous", labelOf(request.step), `${request.kind} was resent, so its host has it twice if ${assumption}; declare the host`);
+  if (assumption) scheduler("report", "ambiguous", labelOf(request.step), `${request.kind} was resent, so its receiver has it twice if ${assumption}`);
 }
 
 export function beginAttempt(request: Request, call: Promise<unknown>, end: Promise<void>): void {
@@ -159,7 +163,8 @@ export function endAttempt(request: Request, open: Open, value: unknown, isThrow
   if (meaning === "success") {
     const since = open.before.is === "unknown" ? open.before.since : open.startedAt;
     request.state = { is: "answered", since, outcome: { value, isThrown }, parts: open.parts };
-    if (request.type === "http" && (open.before.is === "unknown" || (value as Message | null)?.repeated)) reportAssumption(request, (value ?? {}) as Message);
+    const isResent = open.before.is === "unknown" || (request.type === "http" && (value as Message | null)?.repeated);
+    if (isResent) reportAssumption(request, (value ?? {}) as Message);
   } else {
     request.state = stateAfterFailure(request, open, meaning, value, isThrown);
   }

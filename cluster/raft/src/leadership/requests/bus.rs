@@ -109,7 +109,12 @@ impl Attempt<'_> {
             let (mut wait_result, mut reason) = match publish(parts, subject.clone(), self.request)
                 .await
             {
-                Ok(()) => (self.await_response().await, None),
+                Ok(()) => {
+                    if std::mem::take(&mut self.request.repeats_attempt) {
+                        parts.router.repeats.note(self.request);
+                    }
+                    (self.await_response().await, None)
+                }
                 Err(PublishError::Permanent(error)) => return Ok(failed(*error)),
                 Err(PublishError::Transient(reason)) => (WaitResult::NoSubscribers, Some(reason)),
             };
@@ -150,7 +155,7 @@ impl Attempt<'_> {
     fn note_loss(&mut self) {
         self.losses += 1;
         self.request.clearance = Clearance::Shared;
-        self.request.may_repeat = true;
+        (self.request.may_repeat, self.request.repeats_attempt) = (true, true);
         if let Some(permit) = &mut self.request.permit {
             permit.is_used = true;
         }

@@ -191,7 +191,8 @@ impl Deliveries {
             None if !is_repeat && is_recorded(&request.message) => Clearance::Sole(0),
             _ => Clearance::Shared,
         };
-        dispatch.may_repeat |= is_repeat && dispatch.clearance == Clearance::Shared;
+        dispatch.repeats_attempt = is_repeat && dispatch.clearance == Clearance::Shared;
+        dispatch.may_repeat |= dispatch.repeats_attempt;
         // A key that an earlier call has used is older than this release.
         if matches!(request.message.intent, vm::Intent::Request(_, terms) if !terms.may_repeat) {
             dispatch.released_ms = delivery.and_then(Delivery::released_ms);

@@ -183,6 +183,16 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
             "service",
             "start a process that provides it, or add capacity; `troupe services` shows who is listening",
         ),
+        "repeat" => (
+            "service",
+            "nothing, if the service honours idempotency keys; if not, check the requests that the node's log lists, \
+             and give their steps `idempotent: false`",
+        ),
+        "http" => (
+            "encryption",
+            "put tls.crt and tls.key in that node's secrets directory, or pass --plain-http if the network or a \
+             proxy encrypts",
+        ),
         "turn" if problem.warning => (
             "turn",
             "to stop a worker that delays others, use `troupe pause --all NAME` or `troupe kill --all NAME`",

@@ -31,6 +31,7 @@ fn dispatch() -> Dispatch {
         key: StepKey([7; 16]),
         attempt: 1,
         may_repeat: false,
+        repeats_attempt: false,
         attempts: Some(1),
         until_ms: 0,
         deadline_ms: None,
