@@ -33,6 +33,8 @@ pub enum GapCause {
     Replaced,
     /// Equal messages arrived during a handover, so the two readers may have mistaken one for another.
     EqualMessages,
+    /// The readers have agreed on a handover, which NATS can still have spoilt unnoticed.
+    Handover,
 }
 
 /// A period in which a worker may have lost messages. The worker, the subject, the cause and the start identify it.

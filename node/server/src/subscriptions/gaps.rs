@@ -61,6 +61,7 @@ impl GapRecorder {
                 gap.from_ms = gap.from_ms.min(earlier.gap.from_ms);
                 gap.lost += earlier.gap.lost;
             }
+            None if gap.cause == GapCause::Handover => tracing::info!("{}", describe(&gap)),
             None => tracing::error!("{}", describe(&gap)),
         }
         all.insert(key(&gap), Latest { gap, progress });
@@ -133,11 +134,17 @@ impl GapRecorder {
 }
 
 /// Returns the cluster's gaps of the last day, the latest first.
-pub(crate) fn recent_gaps(gateway: &Gateway) -> Vec<SubjectGap> {
+fn recent_gaps(gateway: &Gateway) -> Vec<SubjectGap> {
     let since_ms = (gateway.groups().clock().cluster_ms()).saturating_sub(REPORTED_FOR_MS);
     let system = gateway.system();
     let recent = system.gaps.iter().rev().filter(|it| it.to_ms > since_ms);
     recent.cloned().collect()
+}
+
+/// Counts the recent gaps that deserve an alert. Every rolling restart has handovers.
+pub(crate) fn alarming_gaps(gateway: &Gateway) -> usize {
+    let gaps = recent_gaps(gateway).into_iter();
+    gaps.filter(|it| it.cause != GapCause::Handover).count()
 }
 
 /// Lists the recent gaps on the leader of the system group, so that each is shown once.
@@ -146,7 +153,7 @@ pub(crate) fn gap_problems(gateway: &Gateway) -> Vec<Problem> {
         return Vec::new();
     }
     let mut gaps = recent_gaps(gateway);
-    gaps.sort_by_key(|it| it.lost == 0);
+    gaps.sort_by_key(|it| (it.lost == 0, it.cause == GapCause::Handover));
     let listed = gaps.iter().take(LISTED_MAX).map(|gap| Problem {
         is_warning: gap.lost == 0 || gap.cause == GapCause::Removed,
         ..Problem::error("gap", describe(gap))
@@ -179,6 +186,9 @@ fn describe(gap: &SubjectGap) -> String {
         GapCause::Ended => "they were still waiting when their node had to stop reading",
         GapCause::Deleted => "the stream had deleted them before they were read",
         GapCause::Replaced => "the stream was recreated, or has lost its latest messages",
+        GapCause::Handover => {
+            "another node took over, which loses or repeats one only if a route between NATS servers has stalled"
+        }
         GapCause::EqualMessages => {
             "equal messages arrived while another node took over, so one may also have been repeated"
         }

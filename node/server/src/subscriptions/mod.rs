@@ -22,7 +22,7 @@ use vm::options::Subscription;
 
 use crate::gateway::Gateway;
 use crate::outgoing::EgressPolicy;
-pub(crate) use gaps::{gap_problems, recent_gaps};
+pub(crate) use gaps::{alarming_gaps, gap_problems};
 use plan::{Plan, plans};
 use status::Registration;
 pub use status::{FailingSubscription, Subscriptions};

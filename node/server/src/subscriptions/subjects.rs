@@ -81,6 +81,9 @@ impl Subjects {
                 self.removed.insert(name, served);
             }
         }
+        if earlier.is_none() && state.semantics.stores_stream_positions() {
+            self.watch_earlier_removals(state, plans);
+        }
         // The next reader of a subscription that has returned reports the same gap.
         (self.removed).retain(|name, it| !it.ending.is_closed() && wanted(name).is_none());
         for name in plans.keys() {
@@ -90,7 +93,29 @@ impl Subjects {
                 let is_new = earlier.is_some_and(|all| {
                     all.get(name).map(|it| &it.subscription) != Some(&plans[name].subscription)
                 });
-                self.start(name, subject, self.origin(state, name, is_new));
+                let started = self.start(name, subject, self.origin(state, name, is_new), None);
+                self.served.extend(started.map(|it| (name.clone(), it)));
+            }
+        }
+    }
+
+    /// Finishes the removals that may have preceded this process, whose reader may have been the previous one.
+    fn watch_earlier_removals(&mut self, state: &SystemState, plans: &BTreeMap<Address, Plan>) {
+        let subscriptions = state.programs.values().flat_map(|it| &it.subscriptions);
+        let subjects = subscriptions.filter_map(|(worker, subscription)| match subscription {
+            Subscription::Subject(subject) => Some((worker, subject)),
+            Subscription::Stream(_) => None,
+        });
+        let subjects = BTreeMap::from_iter(subjects);
+        for (namespace, worker) in state.names.keys() {
+            if let Some(subject) = subjects.get(worker)
+                && let Ok(name) = Address::bare(namespace.clone(), worker.as_str())
+                && !(plans.get(&name))
+                    .is_some_and(|it| matches!(it.subscription, Subscription::Subject(_)))
+            {
+                let origin = self.origin(state, &name, false);
+                let started = self.start(&name, subject, origin, Some(Ending::Removal));
+                self.removed.extend(started.map(|it| (name, it)));
             }
         }
     }
@@ -109,11 +134,15 @@ impl Subjects {
         }
     }
 
-    fn start(&mut self, name: &Address, subject: &str, origin: Origin) {
-        // The next call tries again.
-        let Ok(home) = self.gateway.shard_of(name) else {
-            return;
-        };
+    /// Returns `None` while the shards are unknown.
+    fn start(
+        &mut self,
+        name: &Address,
+        subject: &str,
+        origin: Origin,
+        ending: Option<Ending>,
+    ) -> Option<Served> {
+        let home = self.gateway.shard_of(name).ok()?;
         let source = Source {
             gateway: Arc::clone(&self.gateway),
             statuses: Arc::clone(&self.statuses),
@@ -123,10 +152,10 @@ impl Subjects {
             subject: subject.to_owned(),
             timing: self.timing,
         };
-        let (ending, ended) = watch::channel(None);
-        let subject = subject.to_owned();
-        self.served.insert(name.clone(), Served { subject, ending });
+        let (ending, ended) = watch::channel(ending);
         self.tasks.spawn(subject::serve(source, origin, ended));
+        let subject = subject.to_owned();
+        Some(Served { subject, ending })
     }
 
     /// Hands the subjects that this node reads over to other nodes.

@@ -138,6 +138,7 @@ fn a_subject_loses_nothing_through_transfers_a_split_a_deploy_and_a_rolling_rest
             late
         }
     );
+    await_report(cluster.any(), "another node took over");
     assert!(has_metric(cluster.any(), "troupe_subscription_gaps 0"));
 }
 
@@ -234,6 +235,26 @@ fn a_reader_that_disappears_just_before_a_removal_leaves_a_gap() {
 }
 
 #[test]
+fn a_removal_that_no_reader_has_finished_is_reported_after_a_restart() {
+    let mut cluster = Cluster::start(1, &Options::default());
+    cluster.deploy(&[("tally.js", TALLY)]);
+    reader(&cluster);
+    // A paused restore has the record of a reader, but no reader, like a node that has crashed during a removal.
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("one.backup").display().to_string();
+    troupe(&["backup", "--to", &file, "--url", &cluster.any().url()]).expect_code(0);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].lose_data();
+    let data = cluster.nodes[0].data().display().to_string();
+    troupe(&["restore", &file, "--data", &data]).expect_code(0);
+    cluster.nodes[0].restart();
+    cluster.deploy(&[("tally.js", &TALLY.replace(r#", subscribe: "numbers""#, ""))]);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    await_report(cluster.any(), "no node was reading the subject");
+}
+
+#[test]
 fn a_handover_among_equal_messages_is_reported() {
     let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[("tally.js", TALLY)]);
@@ -246,7 +267,11 @@ fn a_handover_among_equal_messages_is_reported() {
             std::thread::sleep(Duration::from_millis(50));
         }
     });
-    await_report(&cluster.nodes[(stopped + 1) % 3], "may have lost messages");
+    let other = &cluster.nodes[(stopped + 1) % 3];
+    await_report(other, "may have lost messages");
+    until("the gap to count", TIMEOUT, || {
+        (!has_metric(other, "troupe_subscription_gaps 0")).then_some(())
+    });
 }
 
 #[test]

@@ -26,7 +26,7 @@ use transport::ShardId;
 use super::health::readiness;
 use crate::gateway::Gateway;
 use crate::http::Context;
-use crate::subscriptions::{Subscriptions, recent_gaps};
+use crate::subscriptions::{Subscriptions, alarming_gaps};
 pub use latencies::RequestLatencies;
 pub(in crate::http) use latencies::{RouteLatency, Timed};
 
@@ -211,7 +211,7 @@ fn subscription_metrics(
     subscriptions: &Subscriptions,
 ) -> fmt::Result {
     metrics! { out;
-        gauge troupe_subscription_gaps = recent_gaps(gateway).len() as u64,
+        gauge troupe_subscription_gaps = alarming_gaps(gateway) as u64,
             "Periods of the last day in which a worker of the cluster may have lost messages of its subject";
         counter troupe_subscription_missed_total = subscriptions.missed(),
             "Messages that a stream had deleted before they were read";

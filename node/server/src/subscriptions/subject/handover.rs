@@ -97,7 +97,7 @@ pub(super) async fn prepare(
     inlet: &mut Inlet,
     rest: &mut Vec<BusMessage>,
 ) -> Result<Successor, SubjectError> {
-    let subject = source.subject.clone();
+    let (subject, began_ms) = (source.subject.clone(), source.now_ms());
     let node: NodeId = request(source, Role::Standby, &Offer { subject }).await?;
     let (started, mut digests) = (Instant::now(), Digests::default());
     let propagation = source.timing.propagation();
@@ -112,9 +112,12 @@ pub(super) async fn prepare(
         if let Some(start) = agreement.confirm(start, started.elapsed()) {
             let count = summary.count;
             rest.truncate(start + count);
-            if digests.has_equal_messages() {
-                source.report(GapCause::EqualMessages, inlet.since_ms(), 0);
-            }
+            let cause = if digests.has_equal_messages() {
+                GapCause::EqualMessages
+            } else {
+                GapCause::Handover
+            };
+            source.report(cause, began_ms, 0);
             return Ok(Successor { node, count });
         }
         tokio::time::sleep(COMPARE_EVERY).await;
