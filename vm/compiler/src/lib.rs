@@ -13,6 +13,7 @@ pub mod functions;
 #[cfg(test)]
 mod fuzz;
 mod hosts;
+mod labels;
 mod lints;
 pub mod modules;
 mod portability;
@@ -40,6 +41,7 @@ pub use deploy_checks::{
 };
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use hosts::declared_hosts;
+pub use labels::label_names;
 pub use modules::{FileError, Files, Rejected};
 pub use modules::{Host, Hosts};
 pub use runtime::{LinkedFiles, link};

@@ -111,7 +111,9 @@ impl WorkerDefinition {
         self.labels().is_some()
     }
 
-    pub(crate) fn labels(&self) -> Option<&Data> {
+    /// Returns the function of the `labels` option.
+    #[must_use]
+    pub fn labels(&self) -> Option<&Data> {
         self.declarations()
             .find_map(|instruction| match instruction {
                 Instruction::Labels { function } => self.constant(*function),

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::source::{Source, instance_key, subscription};
-use super::update::{SourceUpdate, SourceValue, error_of};
+use super::update::{SourceUpdate, SourceValue, error_object, error_of};
 use js::codes;
 use js::data::{Address, Data};
 
@@ -118,7 +118,8 @@ impl ReactiveState {
     }
 
     /// Returns the result as a message for clients: `{ value }` or `{ error }`, plus `sources` with the versions used.
-    pub(crate) fn shown(&self) -> Data {
+    /// With `refuses_loss`, a value that JSON would change is an error.
+    pub(crate) fn shown(&self, refuses_loss: bool) -> Data {
         let mut properties: Vec<(&str, Data)> = Vec::with_capacity(2);
         let Some(result) = &self.result else {
             let sources = ("sources", self.shown_sources(None));
@@ -127,6 +128,10 @@ impl ReactiveState {
         };
         match &result.value {
             SourceValue::Value(Data::Undefined) => {}
+            SourceValue::Value(value) if refuses_loss && let Some(loss) = value.loss() => {
+                let error = error_object(codes::NOT_A_MESSAGE.code, &loss.to_string());
+                properties.push(("error", shown_error(&error)));
+            }
             SourceValue::Value(value) => properties.push(("value", value.clone())),
             SourceValue::Error(error) => properties.push(("error", shown_error(error))),
         }

@@ -104,7 +104,7 @@ pub(crate) fn error_of(code: ErrorCode, message: &str) -> Data {
     error_object(code.code, message)
 }
 
-fn error_object(code: &str, message: &str) -> Data {
+pub(super) fn error_object(code: &str, message: &str) -> Data {
     let mut properties = PropertyTable::with_capacity(2);
     properties.insert("message".into(), Data::from(message));
     properties.insert("code".into(), Data::from(code));

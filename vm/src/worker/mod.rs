@@ -306,7 +306,7 @@ impl Worker {
     /// versions. Until the first result is computed, it has `pending` instead.
     pub fn reactive_result(&self) -> Option<Data> {
         match self.tree.branches.first().map(|branch| &branch.wait) {
-            Some(Wait::Sources(state)) => Some(state.shown()),
+            Some(Wait::Sources(state)) => Some(state.shown(true)),
             _ => None,
         }
     }

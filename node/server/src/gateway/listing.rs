@@ -4,6 +4,7 @@
 //! bounded, so a page may be short or empty even though more instances follow.
 
 mod by_label;
+mod label_names;
 mod parse;
 mod unindexed;
 
@@ -80,6 +81,9 @@ impl Gateway {
             self.list_by_address(&filter, cursor, PAGE_ROWS_MAX, 0)
                 .await?
         };
+        if cursor.is_none() && rows.is_empty() && next.is_none() {
+            self.check_label_names(&filter, None).await?;
+        }
         Ok((rows.into_iter().map(|row| row.view).collect(), next))
     }
 
@@ -95,31 +99,46 @@ impl Gateway {
         limit: usize,
     ) -> Result<InstanceList, GatewayError> {
         let problem = filter.problem.as_deref();
+        let mut filter = self.parse_filter(namespace, filter)?;
+        if let Some(conditions) = wanted.conditions {
+            filter.conditions = by_label::conditions(conditions)?;
+        }
+        let limit = limit.clamp(1, PAGE_ROWS_MAX);
+        let list = self.page(&filter, problem, wanted, cursor, limit).await?;
+        if cursor.is_none() && list.rows.is_empty() && list.next.is_none() {
+            self.check_label_names(&filter, wanted.sort).await?;
+        }
+        Ok(list)
+    }
+
+    async fn page(
+        &self,
+        filter: &Filter,
+        problem: Option<&str>,
+        wanted: ListOrder<'_>,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<InstanceList, GatewayError> {
+        if wanted.conditions.is_some() || wanted.sort.is_some() {
+            if !self.supports(Semantics::has_live_values) {
+                return Err(self.upgrade_in_progress());
+            }
+            if let Some(sort) = by_label::sort_label(filter, wanted, problem.is_some())? {
+                return self.list_by_label(filter, sort, cursor, limit).await;
+            }
+        }
         let order = if problem.is_some() && wanted.order == Order::Address {
             Order::Newest
         } else {
             wanted.order
         };
-        let mut filter = self.parse_filter(namespace, filter)?;
-        let limit = limit.clamp(1, PAGE_ROWS_MAX);
-        if wanted.conditions.is_some() || wanted.sort.is_some() {
-            if !self.supports(Semantics::has_live_values) {
-                return Err(self.upgrade_in_progress());
-            }
-            filter.conditions = wanted
-                .conditions
-                .map_or(Ok(Vec::new()), by_label::conditions)?;
-            if let Some(sort) = by_label::sort_label(&filter, wanted, problem.is_some())? {
-                return self.list_by_label(&filter, sort, cursor, limit).await;
-            }
-        }
         if order != Order::Address {
             return self
-                .list_by_time(&filter, problem, order, cursor, limit)
+                .list_by_time(filter, problem, order, cursor, limit)
                 .await;
         }
         let (rows, next) = self
-            .list_by_address(&filter, cursor, limit, SNAPSHOTS_BYTES_MAX)
+            .list_by_address(filter, cursor, limit, SNAPSHOTS_BYTES_MAX)
             .await?;
         Ok(InstanceList {
             rows,

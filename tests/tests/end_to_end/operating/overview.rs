@@ -95,6 +95,7 @@ fn check_lists(node: &HttpClient) -> String {
         ("&status=waiting", "b5 a2 a1 a0"),
         ("&status=completed", "b4"),
         ("&where=city=Oslo", "b5 a1"),
+        ("&where=city=Rome", ""),
         ("&key_prefix=a", "a3 a2 a1 a0"),
         (&format!("&code={code}"), "b6 a3"),
         (
@@ -126,6 +127,8 @@ fn check_lists(node: &HttpClient) -> String {
         "program=xyz",
         "status=stuck",
         "where=city",
+        "where=citty=Oslo",
+        "sort=-citty",
         "order=newest&cursor=0:Order/a1",
         "order=newest&cursor=@1:Note/a0",
     ] {

@@ -83,3 +83,23 @@ fn values_advance_through_a_failover_and_a_deploy() {
     ]);
     watched.expect_code(0).prints(&["2"]);
 }
+
+#[test]
+fn nan_is_an_error_instead_of_null_and_a_misspelt_label_instead_of_nothing() {
+    let cluster = Cluster::single(&Options::default());
+    let script = "import { actor, reactive } from 'troupe';
+        export const Mean = reactive((get, sum, count) => ({ mean: sum / count }));
+        export const Shop = actor(class { city = ''; }, { labels: (shop: any) => ({ city: shop.city }) });";
+    cluster.deploy(&[("mean.ts", script)]);
+    let node = cluster.any().http();
+    let mean = node.get("/v1/reactive/Mean?args=%5B0%2C0%5D&wait=10000");
+    assert!(mean.text.contains("`mean` is NaN"), "{}", mean.text);
+    let list = |label: &str| node.get(&format!("/v1/workers/Shop/instances?where={label}=Bern"));
+    list("city").expect(200);
+    assert!(
+        list("citty")
+            .expect(400)
+            .text
+            .contains("did you mean `city`")
+    );
+}

@@ -228,7 +228,7 @@ fn text_of<'e>(expression: &'e Expression<'_>) -> Option<&'e str> {
     }
 }
 
-fn key<'k>(key: &'k PropertyKey<'_>) -> Option<&'k str> {
+pub(crate) fn key<'k>(key: &'k PropertyKey<'_>) -> Option<&'k str> {
     match key {
         PropertyKey::StaticIdentifier(name) => Some(name.name.as_str()),
         PropertyKey::StringLiteral(literal) => Some(literal.value.as_str()),
@@ -236,7 +236,7 @@ fn key<'k>(key: &'k PropertyKey<'_>) -> Option<&'k str> {
     }
 }
 
-pub(super) fn with_function<T>(
+pub(crate) fn with_function<T>(
     text: &str,
     read: impl FnOnce(&FormalParameters<'_>, &Expression<'_>) -> T,
 ) -> Option<T> {

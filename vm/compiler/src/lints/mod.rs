@@ -7,7 +7,7 @@ mod busy_loops;
 mod callbacks;
 mod copy_hints;
 mod deadlocks;
-mod function_analysis;
+pub(crate) mod function_analysis;
 mod growing_state;
 pub(crate) mod ignores;
 mod infinite_loops;

@@ -259,7 +259,7 @@ impl<'a> Run<'a> {
         if before.as_ref().map(|result| &result.value) != after.map(|result| &result.value) {
             self.effects.push(Effect::Send {
                 to: Target::Outbox,
-                message: state.shown(),
+                message: state.shown(self.definition.is_strict(self.semantics)),
                 intent: Intent::Send,
             });
         }
