@@ -23,8 +23,6 @@ const DRAINED_MAX = 16;
 const INTERVAL_MIN = 1000;
 /** How long before a distant time it is computed again, in case the rules of its time zone have changed. */
 const REVIEW_BEFORE = 26 * 3_600_000;
-/** Matches the signature of a method that takes the due time, and so ignores its last arguments on purpose. */
-const DUE_PARAMETER = /\((_|at\b|\w*(due|date|time|when|now|tick|scheduled))/i;
 const TIMES = ["cron", "every", "at", "after"];
 
 const { send } = runtime.api;
@@ -378,8 +376,8 @@ export function watchCall(tick: Tick, result: unknown): void {
 /** A method without a parameter for the due time would take that for its first argument. */
 function requireDueParameter(method: string, args: unknown[]): void {
   const count = args.length > 0 ? scheduler("parameterCount", method) : undefined;
-  if (!count || count > args.length || DUE_PARAMETER.test(scheduler("signature", method)!)) return;
-  misuse("E0207", `a schedule passes the due time before its \`args\`, so \`${method}\` needs a first parameter for it, as in \`${method}(due, …)\``);
+  if (!count || count > args.length) return;
+  misuse("E0207", `a schedule passes the due time before its \`args\`, so \`${method}\` needs a parameter for it and for each of them, as in \`${method}(due, …)\``);
 }
 
 function read(name: string, options: Options): Omit<Schedule, "id"> {
