@@ -7,6 +7,7 @@ mod aws;
 mod body;
 mod budget;
 mod connect;
+mod credential_names;
 mod decoding;
 mod http2;
 mod policy;

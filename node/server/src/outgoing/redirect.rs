@@ -10,6 +10,8 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Response, StatusCode};
 use url::Url;
 
+use super::credential_names::names_credential;
+
 /// The headers that may be sent to another origin, unless the request is standard.
 const PUBLIC: [&str; 16] = [
     "accept",
@@ -87,7 +89,7 @@ impl Hop {
             self.headers.retain(|(name, value)| {
                 let text = String::from_utf8_lossy(value.as_bytes());
                 let is_allowed = if self.is_standard {
-                    !CREDENTIALS.contains(&name.as_str())
+                    !CREDENTIALS.contains(&name.as_str()) && !names_credential(name.as_str())
                 } else {
                     PUBLIC.contains(&name.as_str())
                 };

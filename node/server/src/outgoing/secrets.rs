@@ -13,27 +13,13 @@ use serde_json::value::RawValue;
 use url::{Url, form_urlencoded};
 use vm::placeholder::{self, MARKER};
 
+use super::credential_names::names_credential;
 use super::policy::{EgressPolicy, Secret};
 use super::redirect::{self, Hop};
 use crate::redaction::Redactor;
 
-/// A header or a field carries credentials if its name ends with one of these.
-const CREDENTIAL_ENDINGS: [&str; 6] = [
-    "auth",
-    "authorization",
-    "key",
-    "password",
-    "secret",
-    "token",
-];
-
 /// Each level parses its text again.
 const JSON_DEPTH_MAX: usize = 5;
-
-fn names_credential(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    CREDENTIAL_ENDINGS.iter().any(|end| name.ends_with(end)) && !name.contains("idempoten")
-}
 
 fn has_marker(bytes: &[u8]) -> bool {
     memchr::memmem::find(bytes, MARKER.as_bytes()).is_some()

@@ -168,17 +168,21 @@ async fn secrets_do_not_go_to_another_origin() {
     let to = format!("http://{second}/echo");
     let router = Router::new().route("/", get(move || async move { Redirect::temporary(&to) }));
     let first = serve(router).await;
-    let response = client(&["*"])
-        .send(HttpRequest {
+    for is_standard in [false, true] {
+        let sent = HttpRequest {
             headers: vec![
                 ("authorization".to_owned(), "me".to_owned()),
                 ("x-api-key".to_owned(), "secret".to_owned()),
             ],
             ..request(format!("http://{first}/"))
-        })
-        .await
-        .unwrap();
-    assert_eq!(text(&response), format!("GET /echo {USER_AGENT} - []"));
+        };
+        let options = ReadOptions {
+            is_standard,
+            ..ReadOptions::default()
+        };
+        let (response, _) = client(&["*"]).open(sent, options).await.unwrap();
+        assert_eq!(text(&response), format!("GET /echo {USER_AGENT} - []"));
+    }
 }
 
 #[tokio::test]
