@@ -33,7 +33,7 @@ pub fn milliseconds(text: &str) -> anyhow::Result<u64> {
 /// # Errors
 /// Fails if `text` is neither.
 pub fn parse_time_or_ago(text: &str) -> anyhow::Result<u64> {
-    let Some(ago_ms) = crate::durations::parse_ms(text) else {
+    let Some(ago_ms) = vm::duration_ms(text) else {
         return milliseconds(text);
     };
     let now = SystemTime::now().duration_since(UNIX_EPOCH);

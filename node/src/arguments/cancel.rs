@@ -20,7 +20,7 @@ pub struct CancelArguments {
 
 /// Parses a duration such as `30s` into milliseconds.
 pub(super) fn duration_ms(text: &str) -> Result<u64, String> {
-    crate::durations::parse_ms(text).ok_or_else(|| {
+    vm::duration_ms(text).ok_or_else(|| {
         format!(
             "invalid duration `{text}`; expected a number and a unit (`ms`, `s`, `m`, `h`, `d` or `w`), such as \
              `30s`, `1h30m` or `1 day`"

@@ -29,7 +29,7 @@ pub(in crate::commands) fn run(arguments: &ForkArguments) -> anyhow::Result<()> 
 }
 
 fn request(arguments: &ForkArguments) -> anyhow::Result<ForkRequest> {
-    let for_ms = crate::durations::parse_ms(&arguments.lasts);
+    let for_ms = vm::duration_ms(&arguments.lasts);
     let for_ms = for_ms.with_context(|| {
         format!(
             "invalid duration `{}`; expected a value such as `10m`",

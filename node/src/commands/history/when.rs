@@ -6,7 +6,7 @@ use crate::timestamps;
 
 /// Parses a step (`41`, `-3`), message id, timestamp or duration ago. Times become `@MILLISECONDS`.
 pub(super) fn parse_when(text: &str) -> anyhow::Result<String> {
-    if crate::durations::parse_ms(text).is_some() || text.contains(':') {
+    if vm::duration_ms(text).is_some() || text.contains(':') {
         return Ok(format!("@{}", timestamps::parse_time_or_ago(text)?));
     }
     let digits = text.strip_prefix('-').unwrap_or(text);
