@@ -66,6 +66,8 @@ services:
       # because splits are permanent.
       TROUPE_SPLIT_AFTER: 10s
       TROUPE_SECRETS: /secrets
+      # The ports are published only on this machine.
+      TROUPE_PLAIN_HTTP: "true"
       # For commands that you run in the container.
       TROUPE_TOKEN_FILE: /secrets/admin.token
     deploy:

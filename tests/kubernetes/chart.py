@@ -10,7 +10,7 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 CHART = REPOSITORY / "deploy/helm/troupe"
 
 IMAGE = {"image": {"repository": "troupe"}}
-SECURED = {**IMAGE, "secrets": {"existingSecret": "troupe-secrets"}}
+SECURED = {**IMAGE, "secrets": {"existingSecret": "troupe-secrets"}, "plainHttp": True}
 MONITORING = {
     "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
     "prometheusRule": {"enabled": True},

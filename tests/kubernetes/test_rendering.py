@@ -21,6 +21,7 @@ WRONG_VALUES = [
     ({**SECURED, "replicas": 2}, "replicas is 2"),
     ({**SECURED, "cluster": "my shop"}, "/cluster"),
     ({**SECURED, "fullnameOverride": "1st"}, "set fullnameOverride"),
+    ({**SECURED, "plainHttp": False}, "tokens would cross the network unencrypted"),
     ({**SECURED, "open": True}, "open and secrets.existingSecret are both set"),
     ({**IMAGE, "open": True, "tls": TLS}, "tls.enabled requires a secrets directory"),
     ({**IMAGE, "open": True, "service": {"type": "LoadBalancer"}}, "would give everyone full access"),

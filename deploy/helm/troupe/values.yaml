@@ -35,6 +35,8 @@ secrets:
     key: metrics
 # Run without authentication. Everyone who can reach a pod gets full access.
 open: false
+# Accept tokens without tls.enabled, because the network or a service mesh encrypts. An installation needs one of the two.
+plainHttp: false
 
 tls:
   # Use TLS for the HTTP API, for direct connections and for the bundled NATS. Set existingSecret or issuerRef.

@@ -44,6 +44,7 @@ use crate::http::{
 };
 use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
+use crate::plain_http;
 use crate::program_cache::ProgramCache;
 use crate::restore;
 use crate::subscriptions::{ReaderTiming, serve_subscriptions};
@@ -105,7 +106,7 @@ impl Node {
         let problems = context.problem_source(&config.data.join("state"));
         let (statuses, timing) = (Arc::clone(&context.subscriptions), reader_timing(config));
         let left = leaving.subscribe();
-        let backups = context.backups.clone();
+        let (backups, lacks_consent) = (context.backups.clone(), context.has_plain_tokens);
         let test_clock = context.test_clock.as_ref().map(|it| Arc::clone(&it.clock));
         let bodies = context.bodies.clone();
         let access = context.access.clone();
@@ -117,6 +118,9 @@ impl Node {
         (settings.startup, settings.test_clock, settings.bodies) = (startup, test_clock, bodies);
         settings.console = console.clone().map(|it| it as Arc<dyn ConsoleSink>);
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
+        if !lacks_consent {
+            plain_http::note_compliance(config)?;
+        }
         let groups = Groups::start(settings, ports).await?;
         identify(&groups, &config.name, sink.as_deref(), console.as_deref());
         groups.set_problem_source(with_refusals(problems, Arc::clone(&egress)));
@@ -322,6 +326,7 @@ fn http_context(
         bodies: BodyPools::within(usize::try_from(config.worker_memory_mib << 20)?),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
         trust: trust(config),
+        has_plain_tokens: plain_http::check(config, http)?,
         egress: Arc::new(EgressPolicy::new(allowed, access.clone())),
         refused_webhooks: RefusalLog::default(),
         is_held: watch::Sender::new(config.holds_requests),

@@ -22,6 +22,7 @@ pub mod known_secrets;
 pub mod live;
 pub mod object_storage;
 pub mod outgoing;
+mod plain_http;
 mod program_cache;
 pub mod proxy;
 mod redaction;

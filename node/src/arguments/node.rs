@@ -154,6 +154,9 @@ pub struct NodeArguments {
     /// Allow access from other machines without authentication; every client gets full permissions
     #[arg(long, env = "TROUPE_OPEN")]
     pub open: bool,
+    /// Accept tokens from other machines without a certificate, because the network or a proxy encrypts
+    #[arg(long, env = "TROUPE_PLAIN_HTTP")]
+    pub plain_http: bool,
     /// Number of nodes that must be present before a new cluster forms
     #[arg(long, env = "TROUPE_EXPECT", value_name = "N")]
     pub expect: Option<u32>,

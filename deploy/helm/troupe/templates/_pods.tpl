@@ -151,6 +151,11 @@ topologySpreadConstraints:
 {{- if not .Values.open }}
 - name: TROUPE_SECRETS
   value: /secrets
+{{- /* An installation has agreed to this. An upgrade continues without that, also on new volumes. */}}
+{{- if not .Values.tls.enabled }}
+- name: TROUPE_PLAIN_HTTP
+  value: "true"
+{{- end }}
 {{- end }}
 {{- if include "troupe.direct" . }}
 - name: TROUPE_DIRECT

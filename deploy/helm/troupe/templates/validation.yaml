@@ -49,6 +49,9 @@
 {{- end }}
 {{- end }}
 
+{{- if and .Release.IsInstall (not (or $values.open $values.tls.enabled $values.plainHttp)) }}
+{{- fail "tokens would cross the network unencrypted: set tls.enabled, or plainHttp=true if the network encrypts" }}
+{{- end }}
 {{- if and $values.ingress.enabled (not $values.ingress.host) }}
 {{- fail "ingress.enabled requires ingress.host" }}
 {{- end }}
@@ -65,7 +68,7 @@
 {{- fail "terminationGracePeriodSeconds must exceed shutdownDelaySeconds, or nodes are killed before they hand over" }}
 {{- end }}
 
-{{- $owners := dict "cluster" "cluster" "bus" "nats.url" "http" "bindAddress" "expect" "replicas" "open" "open" "secrets" "secrets.existingSecret" "zone" "zone.source" "data" "persistence" "name" "fullnameOverride" "replace_member" "replicas" "hold_upgrade" "holdUpgrade" }}
+{{- $owners := dict "cluster" "cluster" "bus" "nats.url" "http" "bindAddress" "expect" "replicas" "open" "open" "plain_http" "plainHttp" "secrets" "secrets.existingSecret" "zone" "zone.source" "data" "persistence" "name" "fullnameOverride" "replace_member" "replicas" "hold_upgrade" "holdUpgrade" }}
 {{- range $name, $_ := $values.settings }}
 {{- $owner := get $owners $name }}
 {{- if hasPrefix "direct" $name }}{{ $owner = "direct" }}{{ end }}

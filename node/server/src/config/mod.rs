@@ -78,6 +78,8 @@ pub struct Config {
     pub secrets: Option<PathBuf>,
     /// Whether an unsecured node may listen on a non-loopback address, and gives full access to the clients of a proxy.
     pub open: bool,
+    /// Whether a node without a certificate may accept tokens from other machines, because the network or a proxy encrypts.
+    pub plain_http: bool,
     /// The number of nodes that a new cluster waits for before it forms: 1, 3 or 5. More can join later.
     pub expect: u32,
     /// The number of shards in a new cluster, from 1 to 4,096. It cannot be changed later.
@@ -188,6 +190,7 @@ impl Default for Config {
             public_url: None,
             secrets: None,
             open: false,
+            plain_http: false,
             expect: 1,
             shards: 16,
             groups: None,

@@ -106,6 +106,8 @@ pub type Context = Arc<SharedState>;
 pub struct SharedState {
     /// The configured cluster name.
     pub cluster: String,
+    /// Whether other machines send their tokens unencrypted, without the operator's consent.
+    pub has_plain_tokens: bool,
     /// The node's startup progress.
     pub startup: Startup,
     /// The components that carry out requests; unset until the node has joined its cluster.

@@ -226,3 +226,26 @@ fn a_service_socket_needs_the_serve_permission_for_as_long_as_it_is_open() {
     std::fs::write(&path, without_model).unwrap();
     assert_eq!(host.expect("fault")["code"], "E-unknown-client");
 }
+
+#[test]
+fn tokens_from_other_machines_need_encryption_or_consent() {
+    let directory = tempfile::tempdir().unwrap();
+    let secrets = directory.path().join("secrets");
+    let mut create = Command::new(troupe_binary());
+    run(create
+        .args(["secrets", "new", "--admin", "ann"])
+        .arg(&secrets))
+    .expect_code(0);
+    let mut start = Command::new(troupe_binary());
+    start.args(["node", "--http", "0.0.0.0:0", "--secrets"]);
+    start
+        .arg(&secrets)
+        .arg("--data")
+        .arg(directory.path().join("data"));
+    // A refused start must not make the next one look like that of an older node.
+    for _ in 0..2 {
+        run(&mut start)
+            .expect_code(1)
+            .reports(&["E-open", "--plain-http"]);
+    }
+}

@@ -130,6 +130,7 @@ pub(in crate::commands) fn settings(arguments: &NodeArguments) -> anyhow::Result
     config.replace_member |= arguments.replace_member;
     config.hold_upgrade |= arguments.hold_upgrade;
     config.open |= arguments.open;
+    config.plain_http |= arguments.plain_http;
     config.recover_system = arguments.recover_system;
     config.quarantine.clone_from(&arguments.quarantine);
     config.normalized()

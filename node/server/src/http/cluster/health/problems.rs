@@ -38,7 +38,7 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
     let components = Arc::downgrade(&context.components);
     let subscriptions = Arc::clone(&context.subscriptions);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());
-    let backups = context.backups.clone();
+    let (backups, has_plain_tokens) = (context.backups.clone(), context.has_plain_tokens);
     let services = Arc::new(ServiceProblems::default());
     Box::new(move || {
         let components = components.upgrade();
@@ -59,6 +59,10 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
                 damaged_state.display()
             );
             problems.push(Problem::warning("replica", text));
+        }
+        if has_plain_tokens {
+            let text = "it accepts tokens from other machines without encryption";
+            problems.push(Problem::warning("http", text.to_owned()));
         }
         let seconds_left = encryption.as_ref().and_then(|one| one.seconds_left());
         problems.extend(seconds_left.and_then(of_certificate));
