@@ -69,9 +69,32 @@ def test_a_failure_stores_nothing(engine):
     assert deliver(engine) == count(engine) == 1
 
 
+def age(engine, hours):
+    with engine.begin() as connection:
+        connection.execute(text(f"UPDATE troupe_transactions SET expires_at_ms = expires_at_ms - {hours * 3_600_000}"))
+
+
+@pytest.mark.parametrize("retention", [0, True, "1ms", "23h", 86_399.999])
+def test_a_retention_that_a_resend_can_outlast_is_refused(engine, retention):
+    with pytest.raises(ValueError, match="at least one day"):
+        deliver(engine, retention=retention)
+    assert count(engine) == 0
+
+
+@pytest.mark.parametrize(("retention", "deadline_days", "kept_days"), [("7d", 1, 7), ("1d", 1, 2), ("7d", 30, 31)])
+def test_a_result_is_kept_for_its_retention_and_a_day_past_the_deadline(engine, retention, deadline_days, kept_days):
+    with FakeContext(key="a", deadline=time.time() + deadline_days * 86_400):
+        troupe.transaction(engine, insert, retention=retention)
+    age(engine, kept_days * 24 - 1)
+    assert deliver(engine) == 1
+    age(engine, 2)
+    assert deliver(engine) == 2
+
+
 def test_expired_results_are_deleted(engine):
     deliver(engine, "kept")
-    deliver(engine, "expired", retention="1ms")
+    deliver(engine, "expired", retention="3d")
+    age(engine, 4 * 24)
     assert deliver(engine, "kept") == count(engine, "troupe_transactions") == 1
 
 

@@ -46,6 +46,8 @@ _PREPARE = f"""DO $$ BEGIN
   END IF;
 END $$"""
 _IN_TRANSACTION = "current_setting('troupe.settings', true) <> ''"
+# By default a step resends a key for 23 hours, and a node repeats a one-way request for a day.
+_RESEND_WINDOW_MS = 86_400_000
 # One in a hundred transactions deletes ten times the rows that they have added.
 _PRUNE_ONE_IN = 100
 _PRUNE = (
@@ -71,7 +73,8 @@ def transaction(
 
     Returns the result as JSON in both cases. `database` is a `ConnectionPool` of psycopg, or an `Engine` or a
     `sessionmaker` of SQLAlchemy. `name` distinguishes several transactions of one handler. The result is kept for
-    `retention`, which must exceed the `keyLifetime` of the step. `isolation_level` defaults to that of the connection.
+    `retention`, which is at least one day, and also until a day after the request's deadline. If the step sets
+    `keyLifetime`, `retention` must exceed it by a day. `isolation_level` defaults to that of the connection.
     """
     if inspect.iscoroutinefunction(work):
         raise TypeError("an `async def` function needs `await troupe.async_transaction(…)`")
@@ -161,9 +164,12 @@ class _Record:
         # A worker can send one explicit key to several services that share a database.
         key = [getattr(request, "_service_name", ""), request.key, name]
         self.key = json.dumps(key, ensure_ascii=False, separators=(",", ":"))
-        self.retention_ms = milliseconds(retention)
-        if self.retention_ms <= 0 or isinstance(retention, bool):
-            raise ValueError("`retention` must be a positive duration")
+        retention_ms = milliseconds(retention)
+        if retention_ms < _RESEND_WINDOW_MS:
+            raise ValueError("`retention` must be at least one day, because Troupe can resend a request for that long")
+        # A node repeats a request until its deadline, and the last resend of a step can wait in a queue as long again.
+        until_deadline_ms = round((request.deadline - time.time()) * 1000)
+        self.retention_ms = max(retention_ms, until_deadline_ms + _RESEND_WINDOW_MS)
         self._key = _literal(self.key.encode())
         isolation = [f"SET TRANSACTION ISOLATION LEVEL {isolation_level}"] if isolation_level else []
         self.prepare = [*isolation, _PREPARE]

@@ -13,7 +13,10 @@ const ISOLATION_LEVELS = ["read committed", "repeatable read", "serializable"] a
 export interface TransactionOptions {
   /** Distinguishes several transactions of one handler. */
   name?: string;
-  /** How long the result is kept. Default: 7 days. It must exceed the `keyLifetime` of the step. */
+  /**
+   * How long the result is kept: at least one day, by default 7. It is also kept until a day after the request's
+   * deadline. If the step sets `keyLifetime`, this must exceed it by a day.
+   */
   retentionMs?: number;
   /** Default: that of the connection. After a serialization failure, the request is retried. */
   isolationLevel?: (typeof ISOLATION_LEVELS)[number];
@@ -62,7 +65,10 @@ interface Outcome {
   transactionId?: string;
 }
 
-const RETENTION_MS = 7 * 86_400_000;
+const DAY_MS = 86_400_000;
+const RETENTION_MS = 7 * DAY_MS;
+// By default a step resends a key for 23 hours, and a node repeats a one-way request for a day.
+const RESEND_WINDOW_MS = DAY_MS;
 
 // These decide who runs a statement, and what its names mean. Setting the first resets the second.
 const SETTINGS = ["session_authorization", "role", "search_path"];
@@ -122,7 +128,7 @@ export async function transaction(
   usedNames.set(request, names.add(name));
   // A worker can send one explicit key to several services that share a database.
   const key = JSON.stringify([request[SERVICE] ?? "", request.key, name]);
-  const statements = statementsFor(key, retentionMs, isolationLevel);
+  const statements = statementsFor(key, Math.max(retentionMs, duplicatesPossibleForMs(request)), isolationLevel);
   // A result that cannot be the answer must fail before the commit.
   const run = async (handle: unknown): Promise<string> => serialized(await work(handle), request[MAX_BYTES]);
   try {
@@ -146,12 +152,21 @@ function checkOptions(options: TransactionOptions): void {
   if (unknown !== undefined) throw new TroupeError("E-setting", `\`transaction\` has no option \`${unknown}\`; ${advice}`);
   // Stored keys can have the index of a loop as their name.
   if (typeof name !== "string" && !Number.isSafeInteger(name)) throw new TroupeError("E-setting", "`name` must be a string");
-  if (!Number.isSafeInteger(retentionMs) || retentionMs <= 0) {
-    throw new TroupeError("E-setting", "`retentionMs` must be a positive integer");
+  if (!Number.isSafeInteger(retentionMs) || retentionMs < RESEND_WINDOW_MS) {
+    const reason = "because Troupe can resend a request for that long";
+    throw new TroupeError("E-setting", `\`retentionMs\` must be an integer of at least ${RESEND_WINDOW_MS} (one day), ${reason}`);
   }
   if (isolationLevel !== undefined && !ISOLATION_LEVELS.includes(isolationLevel)) {
     throw new TroupeError("E-setting", `\`isolationLevel\` must be one of: ${ISOLATION_LEVELS.join(", ")}`);
   }
+}
+
+/**
+ * A node repeats a request until its deadline, and the last resend of a step can wait in a queue for as long again.
+ * A context that a test has built may have no deadline.
+ */
+function duplicatesPossibleForMs({ deadline }: Partial<Context>): number {
+  return (deadline ? deadline.getTime() - Date.now() : 0) + RESEND_WINDOW_MS;
 }
 
 function warnOnce(message: string): void {

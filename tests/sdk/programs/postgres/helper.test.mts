@@ -12,6 +12,7 @@ import postgres from "postgres";
 import { type Query, close, deliver, knex, kysely, libraries, pool, postgresJs, url } from "./libraries.mjs";
 
 const INSERT = "INSERT INTO orders DEFAULT VALUES RETURNING id";
+const DAY_MS = 86_400_000;
 const insert = async (query: Query): Promise<unknown> => (await query(INSERT))[0].id;
 const count = async (table: string): Promise<number> => Number((await pool.query(`SELECT count(*) FROM ${table}`)).rows[0].count);
 let prunes = false;
@@ -178,6 +179,29 @@ test("other databases and open transactions are refused", async () => {
   await refuses({ $transaction() {} }, /support.*Prisma/);
   const nested = (tx: unknown) => refuses(tx, /cannot commit inside/);
   await Promise.all([knex.transaction(nested), kysely.transaction().execute(nested), postgresJs.begin(nested), drizzle(pool).transaction(nested)]);
+});
+
+test("a retention that a resend can outlast is refused before anything is written", async () => {
+  for (const retentionMs of [1, 23 * 3_600_000, DAY_MS - 1]) {
+    await assert.rejects(deliver("a", () => libraries.Pg(insert, { retentionMs })), { code: "E-setting", message: /one day/ });
+  }
+  assert.equal(await count("orders"), 0);
+  assert.equal(await deliver("a", () => libraries.Pg(insert, { retentionMs: DAY_MS })), 1);
+});
+
+for (const { retentionDays, deadlineDays, keptDays } of [
+  { retentionDays: 7, deadlineDays: 1, keptDays: 7 },
+  { retentionDays: 1, deadlineDays: 1, keptDays: 2 },
+  { retentionDays: 7, deadlineDays: 30, keptDays: 31 },
+]) test(`a retention of ${retentionDays} d with a deadline in ${deadlineDays} d keeps a result for ${keptDays} d`, async () => {
+  const deadline = new Date(Date.now() + deadlineDays * DAY_MS);
+  const run = () => deliver("a", () => libraries.Pg(insert, { retentionMs: retentionDays * DAY_MS }), deadline);
+  const age = (hours: number) => pool.query(`UPDATE troupe.transactions SET expires_at = expires_at - ${hours} * interval '1 hour'`);
+  assert.equal(await run(), 1);
+  await age(keptDays * 24 - 1);
+  assert.equal(await run(), 1);
+  await age(2);
+  assert.equal(await run(), 2);
 });
 
 test("a wrong option is refused before anything is written", async () => {

@@ -30,8 +30,8 @@ export const libraries: Record<string, Transact> = {
 };
 
 /** Runs a handler for a request with that idempotency key, without a node. */
-export async function deliver<Result>(key: string, handler: () => Promise<Result>): Promise<Result> {
-  return service("Orders", handler).handle(null, { key } as Context) as Result;
+export async function deliver<Result>(key: string, handler: () => Promise<Result>, deadline?: Date): Promise<Result> {
+  return service("Orders", handler).handle(null, { key, deadline } as Context) as Result;
 }
 
 export async function close(): Promise<void> {

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import time
 import unittest
 from unittest import mock
 
@@ -56,6 +57,20 @@ class Library:
             with self.assertRaises((TypeError, ValueError)):
                 await self.deliver("a", **options)
         self.assertEqual(self.count("orders"), 0)
+
+    async def test_a_retention_that_a_resend_can_outlast_is_refused(self):
+        for retention in ("1ms", "23h", 86_399.999):
+            with self.assertRaisesRegex(ValueError, "at least one day"):
+                await self.deliver("a", retention=retention)
+        self.assertEqual(self.count("orders"), 0)
+        self.assertEqual(await self.deliver("a", retention="1d"), 1)
+
+    async def test_a_result_is_kept_until_a_day_after_the_deadline(self):
+        with FakeContext(key="a", deadline=time.time() + 30 * 86_400):
+            await self.transact(lambda handle: self.scalar(handle, INSERT))
+        for hours, order in ((31 * 24 - 1, 1), (2, 2)):
+            self.admin.execute(f"UPDATE troupe.transactions SET expires_at = expires_at - interval '{hours} hours'")
+            self.assertEqual(await self.deliver("a"), order)
 
     async def test_a_duplicate_gets_the_same_result(self):
         self.assertEqual([await self.deliver("a", "SELECT 123"), await self.deliver("a")], [123, 123])
