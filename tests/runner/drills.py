@@ -74,6 +74,7 @@ DRILLS = {
         "--rows 1000 1000000",
     ),
     "secret-rotation": Drill("The rotation of a secret under load", script("secret_rotation")),
+    "erasure": Drill("Erased markers in the files of three nodes and in backups", script("erasure")),
     "exhaustion": Drill("Full disks, few descriptors, slow readers and a lost quorum", script("exhaustion")),
     "partial-failures": Drill("Hung disks, partitions and overload, also in pairs", script("partial_failures")),
     "neighbours": Drill("Latency beside a worker that computes without end", script("neighbours")),
