@@ -3,12 +3,13 @@
 //! A script's secrets are placeholders and never appear here. This is for the credentials that reach a worker as data,
 //! such as a signed URL in a message, or a token that a server repeats in an error.
 //!
-//! A credential is recognized by its own form, or by its name. Neither search knows about escapes: a text is searched
+//! A credential is recognized by its own form, by its name, or by its place in a URL. No search knows about escapes: a text is searched
 //! again after each level of them has been decoded, and whatever any level finds is removed from the original.
 
 mod escapes;
 mod forms;
 mod names;
+mod paths;
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -45,6 +46,7 @@ fn redact_by_form(text: &str) -> Cow<'_, str> {
     let mut found = Vec::new();
     for level in levels.take(LEVELS_MAX + 1) {
         let ranges = forms::find(level.text(), may_be_cut).chain(names::find(level.text()));
+        let ranges = ranges.chain(paths::find(level.text()));
         found.extend(ranges.map(|range| level.in_original(range)));
     }
     replace(text, found)
@@ -143,6 +145,10 @@ mod tests {
             "see https://app.example/done#access_token=«abc».",
             "POST https://hooks.slack.com/«services/T01/B02/abcDEF» failed",
             "https://chat.example/api/webhooks/12/«a-b_c» and /bot12:«AAb-c»/send",
+            "https://app.example/reset/«Zq8Lm2Xv9Tb4Nc7Rk1»/confirm returned status 500",
+            "POST ping.example/«0f8fad5b-d9cb-469f-a165-70867728950e»: timed out",
+            r#"{"url":"https:\/\/rpc.example\/v2\/«kq3-x_Zq8Lm2Xv9Tb4Nc»"}"#,
+            "/hooks/«qzkxwvjhgfdmnbplrtcs»",
             "Authorization: «Basic dXNlcjpwYXNz»",
             r#"{"set-cookie":"«id=1; Secure»","x-api-key": "«two words»"}"#,
             r#"body {\"client_secret\":\"«abc»\"}"#,
@@ -219,7 +225,9 @@ mod tests {
             "#0 Bank charge step=refresh_token key=new",
             "Unexpected token: <, and max_tokens: 4096, 100%25 of C:\\new &amp; old",
             "API key: missing; write to mailto:ann@example.org, or run sort -u names.txt",
-            "GET https://shop.example/users/ann@example.org/orders/pi_3MtwBwLkdIwHu7ix28a3tqPa",
+            "GET https://shop.example/users/ann@example.org/orders/1234567890/shipping-addresses",
+            "POST https://ai.example/v1beta/models/gemini-1.5-flash:streamGenerateContent",
+            "GET https://files.example/2026-01-31/Annual%20Report%202025.pdf",
             "GET https://shop.example:8443/users/ann@example.org",
             "invalid token: expired 5 minutes ago, bad signature: Mismatch",
             r#"missing: "token", reason unknown; Basic authentication is required"#,
