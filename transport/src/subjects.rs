@@ -280,6 +280,12 @@ impl Subjects {
         self.build("inbox")
     }
 
+    /// `troupe.C.inbox.client.NAME`: the prefix of the reply subjects that only one external program may subscribe to.
+    #[must_use]
+    pub fn client_inbox(&self, client: &str) -> Subject {
+        self.build(&format!("inbox.client.{}", token::encode(client)))
+    }
+
     /// `troupe.C.answer.>`: responses of all services.
     #[must_use]
     pub fn all_answers(&self) -> Pattern {

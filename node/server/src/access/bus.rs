@@ -2,15 +2,18 @@
 //!
 //! A client can publish and subscribe only to the subjects that its permissions cover. Traffic between nodes requires
 //! `node` or `admin`.
+//!
+//! Each client has an inbox for its replies that no other may read. A program must be configured to use it, so one that
+//! got its key from an earlier release keeps the shared inbox too, until its entry has `own_inbox = true`.
 
 use std::collections::BTreeSet;
 
 use transport::{ClusterName, Family, Namespace, Subjects};
 
 use super::grants::{Grant, Verb};
-use super::rules::Rules;
+use super::rules::{Client, Rules};
 
-/// The default subjects for replies.
+/// The subjects on which NATS libraries receive replies by default.
 const INBOXES: &str = "_INBOX.>";
 /// The subjects of the JetStream API and its acknowledgements.
 const STREAMS: [&str; 2] = ["$JS.API.>", "$JS.ACK.>"];
@@ -40,15 +43,24 @@ impl Rules {
                 name: client.name.clone(),
                 keys: client.nkeys.clone(),
                 publish: BTreeSet::new(),
-                // Every client must be able to receive replies.
-                subscribe: BTreeSet::from([INBOXES.to_owned()]),
+                subscribe: BTreeSet::from([format!("{}.>", subjects.client_inbox(&client.name))]),
             };
+            if client.shares_inbox() {
+                user.subscribe.insert(INBOXES.to_owned());
+            }
             for grant in &client.grants {
                 user.allow(grant, &subjects, self);
             }
             user
         });
         users.collect()
+    }
+
+    /// Returns the names of the clients that may read each other's replies.
+    #[must_use]
+    pub fn clients_with_shared_inbox(&self) -> Vec<&str> {
+        let sharing = self.clients.iter().filter(|client| client.shares_inbox());
+        sharing.map(|client| client.name.as_str()).collect()
     }
 
     /// Returns the non-Troupe subjects that any workers may use; all subjects without `[namespace.NAME]` tables.
@@ -61,6 +73,22 @@ impl Rules {
         subjects
             .map(|subject| subject.as_str().to_owned())
             .collect()
+    }
+}
+
+impl Client {
+    /// A client that cannot publish awaits no replies. Nodes and administrators may read all of them in any case.
+    fn shares_inbox(&self) -> bool {
+        let sends_requests = |grant: &Grant| {
+            matches!(
+                grant,
+                Grant::In {
+                    verb: Verb::Serve | Verb::Send | Verb::Operate | Verb::Deploy,
+                    ..
+                }
+            )
+        };
+        !self.nkeys.is_empty() && !self.has_own_inbox && self.grants.iter().any(sends_requests)
     }
 }
 
@@ -78,6 +106,7 @@ impl BusUser {
                 self.publish.insert(INBOXES.to_owned());
                 self.publish.extend(STREAMS.map(str::to_owned));
                 self.subscribe.extend(own);
+                self.subscribe.insert(INBOXES.to_owned());
                 let reached = rules.external_subjects();
                 self.publish.extend(reached.iter().cloned());
                 self.subscribe.extend(reached);
@@ -130,10 +159,15 @@ mod tests {
     fn a_permission_for_an_invalid_namespace_covers_no_subject() {
         let key = nkeys::KeyPair::new_user().public_key();
         let namespace = "n".repeat(65);
-        let text = format!("[who.ci]\nnkey = \"{key}\"\nmay = [\"deploy {namespace}\"]\n");
+        let text = format!(
+            "[who.ci]\nnkey = \"{key}\"\nown_inbox = true\nmay = [\"deploy {namespace}\"]\n"
+        );
         let users = users(&text);
         assert_eq!(users[0].publish, BTreeSet::new());
-        assert_eq!(users[0].subscribe, [INBOXES.to_owned()].into());
+        assert_eq!(
+            users[0].subscribe,
+            ["troupe.shop.inbox.client.ci.>".to_owned()].into()
+        );
     }
 
     #[test]
@@ -146,6 +180,7 @@ mod tests {
             "_INBOX.>",
             "troupe.shop.default.service.Bank",
             "troupe.shop.default.service.Bank.*",
+            "troupe.shop.inbox.client.bank.>",
         ];
         assert_eq!(users[0].subscribe, expected.map(str::to_owned).into());
         assert_eq!(users[0].publish, ["troupe.shop.answer.>".to_owned()].into());

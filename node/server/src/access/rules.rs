@@ -45,6 +45,8 @@ pub struct Client {
     tokens: Vec<Hash>,
     /// The public NKeys that identify the client on the bus.
     pub(super) nkeys: Vec<String>,
+    /// Whether its program on the bus has given up the inbox that all programs share.
+    pub(super) has_own_inbox: bool,
     /// The certificate names that identify the client.
     certificates: Vec<String>,
     /// The issuer and the claims that identify the client in a JWT.
@@ -74,6 +76,8 @@ struct Entry {
     token: OneOrMore,
     #[serde(default)]
     nkey: OneOrMore,
+    #[serde(default)]
+    own_inbox: bool,
     jwt: Option<Claims>,
     #[serde(default)]
     certificate: OneOrMore,
@@ -234,6 +238,7 @@ fn client(
         may: entry.may,
         tokens,
         nkeys,
+        has_own_inbox: entry.own_inbox,
         jwt,
         certificates: entry.certificate.into(),
         name,

@@ -19,6 +19,8 @@ export const Shop = actor(class {
 });
 "#;
 
+const INBOX_OF_WEB: &str = "troupe.test.inbox.client.web.1";
+
 /// Runs `troupe secrets` and returns its output.
 fn secrets(arguments: &[&str], directory: &Path) -> String {
     let mut command = Command::new(troupe_binary());
@@ -63,10 +65,10 @@ fn bus_clients_are_limited_to_their_permissions() {
     let mut service = NatsClient::connect_as(port, &prices);
     service.subscribe("troupe.test.default.service.Prices", Some("prices"));
     let mut client = NatsClient::connect_as(port, &shop);
-    client.subscribe("_INBOX.web", None);
+    client.subscribe(INBOX_OF_WEB, None);
     client.publish_with(
         "troupe.test.default.worker.Shop",
-        Some("_INBOX.web"),
+        Some(INBOX_OF_WEB),
         &[("Troupe-Wait", "reply")],
         r#"{"type":"quote","item":"tea"}"#,
     );
@@ -84,8 +86,8 @@ fn bus_clients_are_limited_to_their_permissions() {
         receives(&mut insider, "troupe.test.node.>"),
         "nodes exchange messages"
     );
-    assert_cannot_reach_nodes(port, "the service", &prices);
-    assert_cannot_reach_nodes(port, "the client", &shop);
+    assert_cannot_reach_nodes(port, "prices", &prices);
+    assert_cannot_reach_nodes(port, "web", &shop);
     // A client cannot receive the requests meant for a service.
     let mut thief = NatsClient::connect_as(port, &shop);
     thief.subscribe("troupe.test.default.service.Prices", None);
@@ -98,12 +100,88 @@ fn bus_clients_are_limited_to_their_permissions() {
     assert!(thief.next(Duration::from_millis(200)).is_none());
 }
 
+#[test]
+fn a_program_cannot_read_the_replies_of_others_and_an_earlier_one_still_gets_its_own() {
+    const ECHO: &str = r#"import { actor } from "troupe";
+        export const Echo = actor(class { say({ text }) { return text; } });"#;
+    let directory = tempfile::tempdir().unwrap();
+    let own = directory.path().join("secrets");
+    let admin = secrets(&["new", "--admin", "ann"], &own);
+    let [web, other] =
+        ["web", "other"].map(|name| secrets(&["key", name, "--may", "send default/Echo"], &own));
+    // An earlier release has written this entry. Its key is then rotated.
+    let key = nkeys::KeyPair::new_user().public_key();
+    let rules = std::fs::read_to_string(own.join("access.toml")).unwrap();
+    let entry = format!("[who.earlier]\nnkey = \"{key}\"\nmay = [\"send default/Echo\"]\n");
+    std::fs::write(own.join("access.toml"), format!("{rules}\n{entry}")).unwrap();
+    let earlier = secrets(&["key", "earlier"], &own);
+    let file = directory.path().join("nats.conf");
+    std::fs::write(&file, secrets(&["nats", "--cluster", "test"], &own)).unwrap();
+    let options = Options {
+        bus: vec!["--config".to_owned(), file.display().to_string()],
+        settings: format!("secrets = {own:?}\n"),
+        ..Options::default()
+    };
+    let mut cluster = Cluster::start(1, &options);
+    let port = cluster.bus().port();
+    let (node, bearer) = (cluster.any().http(), format!("Bearer {admin}"));
+    let headers = [("Authorization", bearer.as_str())];
+    let files = json!({ "files": [{ "name": "echo.js", "source": ECHO }] });
+    node.post_with("/v1/programs", &headers, &files.to_string())
+        .expect(200);
+
+    let listen = |seed: &str, subject: &str| {
+        let mut listener = NatsClient::connect_as(port, seed);
+        listener.subscribe(subject, None);
+        listener
+    };
+    let of_web = "troupe.test.inbox.client.web.>";
+    let listeners = [
+        listen(&other, of_web),
+        listen(&earlier, of_web),
+        listen(&other, "_INBOX.>"),
+    ];
+    assert_gets_reply(port, &web, INBOX_OF_WEB);
+    assert_gets_reply(port, &earlier, "_INBOX.earlier.1");
+    assert_gets_reply(port, &earlier, "troupe.test.inbox.client.earlier.1");
+    for mut listener in listeners {
+        assert!(listener.next(Duration::from_millis(100)).is_none());
+    }
+    wait::until("the earlier program among the problems", TIMEOUT, || {
+        let status = node.call_with("GET", "/v1/cluster", &headers, "");
+        status
+            .body
+            .to_string()
+            .contains("`_INBOX.>`: earlier;")
+            .then_some(())
+    });
+}
+
+fn assert_gets_reply(port: u16, seed: &str, inbox: &str) {
+    let mut program = NatsClient::connect_as(port, seed);
+    let (subject, wait) = (
+        "troupe.test.default.worker.Echo.1",
+        [("Troupe-Wait", "reply")],
+    );
+    program.subscribe(inbox, None);
+    program.publish_with(
+        subject,
+        Some(inbox),
+        &wait,
+        r#"{"type":"say","text":"private"}"#,
+    );
+    assert_eq!(program.next(TIMEOUT).expect(inbox).payload, r#""private""#);
+}
+
 fn assert_cannot_reach_nodes(port: u16, who: &str, seed: &str) {
     let mut program = NatsClient::connect_as(port, seed);
     assert!(!receives(&mut program, "troupe.test.node.>"), "{who}");
     assert!(!receives(&mut program, ">"), "{who}");
     // NATS drops the request, so no node replies.
-    let hello = program.request("troupe.test.hello", "", Duration::from_secs(1));
+    let inbox = format!("troupe.test.inbox.client.{who}.hello");
+    program.subscribe(&inbox, None);
+    program.publish("troupe.test.hello", Some(&inbox), "");
+    let hello = program.next(Duration::from_secs(1));
     assert!(hello.is_none(), "{who}: {hello:?}");
 }
 

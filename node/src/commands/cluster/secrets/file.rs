@@ -6,13 +6,17 @@ use anyhow::ensure;
 const HEAD: &str = "# Clients and their permissions. Keep this file identical on all nodes; changes apply within seconds.\n\
                     # Permissions: admin, status, read, send, operate or serve NAMESPACE[/WORKER], deploy NAMESPACE.\n";
 
+const OWN_INBOX: &str = "own_inbox";
+
 /// The kind of credential that identifies a client.
 #[derive(Clone, Copy)]
 pub(super) enum Credential {
     /// The hash of a token.
     Token,
-    /// A public key for the bus.
+    /// A client's public key for the bus.
     Key,
+    /// The public key of the nodes, which have no inbox among those of clients.
+    NodeKey,
 }
 
 impl Credential {
@@ -20,7 +24,16 @@ impl Credential {
     const fn field(self) -> &'static str {
         match self {
             Credential::Token => "token",
-            Credential::Key => "nkey",
+            Credential::Key | Credential::NodeKey => "nkey",
+        }
+    }
+
+    /// Returns the lines that give a client its first credential of this kind.
+    fn first(self, value: &str) -> String {
+        let line = format!("{} = \"{value}\"", self.field());
+        match self {
+            Credential::Key => format!("{line}\n{OWN_INBOX} = true"),
+            Credential::Token | Credential::NodeKey => line,
         }
     }
 }
@@ -47,7 +60,7 @@ pub(super) fn with_credential(
             "the client {name} already exists; omit --may to add another {field}, or edit `may` in the file to \
              change its permissions"
         );
-        return Ok(append_credential(text, &heading, field, value));
+        return Ok(append_credential(text, &heading, credential, value));
     }
     ensure!(
         !may.is_empty(),
@@ -56,27 +69,33 @@ pub(super) fn with_credential(
     let permissions: Vec<String> = may.iter().map(|right| format!("{right:?}")).collect();
     let head = if text.is_empty() { HEAD } else { text };
     Ok(format!(
-        "{}\n\n{heading}\n{field} = \"{value}\"\nmay = [{}]\n",
+        "{}\n\n{heading}\n{}\nmay = [{}]\n",
         head.trim_end(),
+        credential.first(value),
         permissions.join(", ")
     ))
 }
 
 /// Adds a credential to an existing client. Its old credentials stay valid until they are removed from the file.
-fn append_credential(text: &str, heading: &str, field: &str, value: &str) -> String {
+fn append_credential(text: &str, heading: &str, credential: Credential, value: &str) -> String {
+    let field = credential.field();
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let start = lines.iter().position(|line| line.trim() == heading);
     let start = start.map_or(lines.len(), |at| at + 1);
     let of_client = lines[start..]
         .iter()
         .take_while(|line| !line.trim_start().starts_with('['));
+    let has_inbox = of_client
+        .clone()
+        .any(|line| line.trim_start().starts_with(OWN_INBOX));
     let known = of_client.enumerate().find_map(|(at, line)| {
         let (key, values) = line.split_once('=')?;
         (key.trim() == field).then(|| (start + at, listed(values)))
     });
     match known {
         Some((at, values)) => lines[at] = format!("{field} = [{values}, \"{value}\"]"),
-        None => lines.insert(start, format!("{field} = \"{value}\"")),
+        None if has_inbox => lines.insert(start, format!("{field} = \"{value}\"")),
+        None => lines.insert(start, credential.first(value)),
     }
     lines.join("\n") + "\n"
 }
@@ -100,7 +119,7 @@ mod tests {
         let one = token("", "ann", "blake3:1", &["admin".to_owned()]).unwrap();
         let two = with_credential(&one, "ann", (Credential::Key, "UA"), &[]).unwrap();
         assert!(
-            two.ends_with("[who.ann]\nnkey = \"UA\"\ntoken = \"blake3:1\"\nmay = [\"admin\"]\n"),
+            two.ends_with("[who.ann]\nnkey = \"UA\"\nown_inbox = true\ntoken = \"blake3:1\"\nmay = [\"admin\"]\n"),
             "{two}"
         );
     }

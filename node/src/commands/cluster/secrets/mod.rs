@@ -50,6 +50,11 @@ pub(in crate::commands) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
                 "this is the bus key of {name}, and it will not be shown again; save it in a file, then update \
                  the NATS server with the output of `troupe secrets nats`"
             );
+            if !may.iter().any(|it| it == "node") {
+                eprintln!(
+                    "to receive replies, the program must set its inbox prefix to `troupe.CLUSTER.inbox.client.{name}`"
+                );
+            }
             Ok(())
         }
         SecretsCommand::Nats {
@@ -107,7 +112,12 @@ fn add_token(directory: &Path, name: &str, may: &[String]) -> anyhow::Result<()>
 fn add_key(directory: &Path, name: &str, may: &[String]) -> anyhow::Result<String> {
     let key = KeyPair::new_user();
     let seed = key.seed().context("cannot generate a key")?;
-    add(directory, name, (Credential::Key, &key.public_key()), may)?;
+    let credential = if may.iter().any(|it| it == "node") {
+        Credential::NodeKey
+    } else {
+        Credential::Key
+    };
+    add(directory, name, (credential, &key.public_key()), may)?;
     Ok(seed)
 }
 

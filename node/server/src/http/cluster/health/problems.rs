@@ -11,6 +11,7 @@ use cluster_raft::types::Problem;
 use cluster_store::DiskStores;
 use parking_lot::Mutex;
 
+use crate::access::Rules;
 use crate::gateway::Gateway;
 use crate::http::SharedState;
 use crate::subscriptions::{Subscriptions, gap_problems};
@@ -52,6 +53,7 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
             let text = "it is ignoring an invalid file in its secrets directory; see its log for the file name";
             problems.push(Problem::error("secrets", text.to_owned()));
         }
+        problems.extend(access.as_ref().and_then(|it| of_shared_inbox(&it.rules())));
         if damaged_state.exists() {
             let text = format!(
                 "E-store-corrupt: its state directory was damaged and has been replaced; delete `{}` to clear \
@@ -69,6 +71,16 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
         }
         problems
     })
+}
+
+fn of_shared_inbox(rules: &Rules) -> Option<Problem> {
+    let clients = rules.clients_with_shared_inbox();
+    let text = format!(
+        "these NATS clients can read all replies on `_INBOX.>`: {}; set the inbox prefix of each program to \
+         `troupe.CLUSTER.inbox.client.NAME`, then add `own_inbox = true` to its entry in access.toml",
+        clients.join(", ")
+    );
+    (!clients.is_empty()).then(|| Problem::warning("secrets", text))
 }
 
 fn of_subscriptions(gateway: &Gateway, subscriptions: &Subscriptions) -> Vec<Problem> {
