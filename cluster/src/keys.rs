@@ -158,6 +158,7 @@ pub(crate) const SYSTEM_FOUNDING: u8 = b'$';
 pub(crate) const SYSTEM_PAUSE: u8 = b'%';
 pub(crate) const SYSTEM_TIME_ZONES: u8 = b'(';
 pub(crate) const SYSTEM_SECRETS: u8 = b')';
+pub(crate) const SYSTEM_COMPARED_SECRETS: u8 = b'[';
 pub(crate) const SYSTEM_RENAMES: u8 = b'=';
 pub(crate) const SYSTEM_WEBHOOK: u8 = b'*';
 pub(crate) const SYSTEM_RELEASE: u8 = b'<';

@@ -33,7 +33,7 @@ pub use pause::Pause;
 pub use release::{Release, ReleaseContent, ReleasedWorker, Rollout, RolloutKind, RolloutRecord};
 pub use renames::Renames;
 pub use restored::Restored;
-pub use secrets::Secrets;
+pub use secrets::{ComparedSecrets, Secrets};
 pub use state::{
     ActiveName, DeployedWebhook, Member, MemberState, NodeStart, ProgramInfo, SemanticsRange,
     ShardAssignment, SystemError, SystemSettings, SystemState, WorkerOrigin,
@@ -159,6 +159,7 @@ impl System {
             Command::EndPause { grace_ms } => self.end_pause(*grace_ms),
             Command::SetTimeZones(release) => state::set_time_zones(current, store, release),
             Command::RecordSecrets(new) => self.record_secrets(new),
+            Command::RecordComparedSecrets(new) => self.record_compared_secrets(new),
             Command::SetWebhooks(new) => webhooks::set(current, store, new),
             Command::StartRollout(new) => releases::start(current, store, new),
             Command::FinishRollout(id) => releases::finish(current, store, *id),
@@ -178,6 +179,12 @@ impl System {
 
     fn record_secrets(&mut self, new: &Secrets) -> Result<(), Rejection> {
         secrets::record(&mut self.state.secrets, &mut *self.store, new);
+        Ok(())
+    }
+
+    fn record_compared_secrets(&mut self, new: &ComparedSecrets) -> Result<(), Rejection> {
+        state::require_cluster(&self.state)?;
+        secrets::record_compared(&mut self.state.compared_secrets, &mut *self.store, new);
         Ok(())
     }
 

@@ -220,6 +220,8 @@ pub enum SystemCommand {
     MarkErasure,
     /// Record that a worker may have lost messages of its subject, or extend that record. Requires semantics version 8.
     RecordGap(super::gaps::SubjectGap),
+    /// Add to the secrets that scripts pass to `matchesSecret`. Requires semantics version 8.
+    RecordComparedSecrets(super::secrets::ComparedSecrets),
 }
 
 /// Everything that a deploy, rollback or undeploy changes.

@@ -1,6 +1,9 @@
 //! What the cluster must know about secrets. The values of secrets that stay on the nodes are never stored.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
+use transport::Namespace;
 
 use crate::keys;
 use crate::store::StateStore;
@@ -32,4 +35,17 @@ pub(super) fn record(known: &mut Option<Secrets>, store: &mut dyn StateStore, ne
         .readable
         .drain(..known.readable.len().saturating_sub(READABLE_MAX));
     store.put(&[keys::SYSTEM_SECRETS], keys::encode_record(known));
+}
+
+/// The names of the secrets that scripts pass to `matchesSecret`, each with the namespace of those scripts.
+pub type ComparedSecrets = BTreeSet<(Namespace, String)>;
+
+/// Adds compared secrets. None is ever removed, because the runs of a replaced program can still compare it.
+pub(super) fn record_compared(
+    known: &mut ComparedSecrets,
+    store: &mut dyn StateStore,
+    new: &ComparedSecrets,
+) {
+    known.extend(new.iter().cloned());
+    store.put(&[keys::SYSTEM_COMPARED_SECRETS], keys::encode_record(known));
 }

@@ -17,7 +17,7 @@ use super::job::Job;
 use super::pause::Pause;
 use super::release::{self, RolloutRecord};
 use super::renames::Renames;
-use super::secrets::Secrets;
+use super::secrets::{ComparedSecrets, Secrets};
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
@@ -256,6 +256,8 @@ pub struct SystemState {
     pub renames: Renames,
     /// What deploys have recorded about secrets.
     pub secrets: Option<Secrets>,
+    /// The secrets whose values callers send.
+    pub compared_secrets: ComparedSecrets,
     /// The incoming webhooks of projects, by namespace and name.
     pub webhooks: BTreeMap<(Namespace, String), DeployedWebhook>,
     /// The retained releases, by namespace, project and number. Copies of the state share them.
@@ -432,6 +434,9 @@ impl SystemState {
         if let Some(secrets) = &self.secrets {
             hasher.update(&keys::encode_record(secrets));
         }
+        if !self.compared_secrets.is_empty() {
+            hasher.update(&keys::encode_record(&self.compared_secrets));
+        }
         if self.renames != Renames::default() {
             hasher.update(&keys::encode_record(&self.renames));
         }
@@ -527,6 +532,7 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         time_zones: load_one(store, keys::SYSTEM_TIME_ZONES)?,
         renames: load_one(store, keys::SYSTEM_RENAMES)?.unwrap_or_default(),
         secrets: load_one(store, keys::SYSTEM_SECRETS)?,
+        compared_secrets: load_one(store, keys::SYSTEM_COMPARED_SECRETS)?.unwrap_or_default(),
         webhooks: load_family(store, keys::SYSTEM_WEBHOOK)?,
         releases: load_family(store, keys::SYSTEM_RELEASE)?,
         rollouts: load_family(store, keys::SYSTEM_ROLLOUT)?,

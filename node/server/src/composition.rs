@@ -68,7 +68,7 @@ pub struct Node {
     groups: Groups,
     server: Server,
     /// The background tasks, which end with the node.
-    tasks: [JoinHandle<()>; 10],
+    tasks: [JoinHandle<()>; 11],
     /// The task that ends by itself once `leaving` is set.
     subscriptions: JoinHandle<()>,
     sink: Option<Arc<OtlpSink>>,
@@ -124,8 +124,8 @@ impl Node {
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = gateway_limits(config);
-        let gateway = Gateway::new(groups.clone(), bus, sink.clone(), limits, of_turns, engine);
-        let gateway = Arc::new(gateway);
+        let (raft, spans, policy) = (groups.clone(), sink.clone(), Arc::clone(&egress));
+        let gateway = Gateway::new(raft, bus, spans, limits, of_turns, engine, policy).into();
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
         let components = Components::new(&gateway);
@@ -134,6 +134,7 @@ impl Node {
             tasks: [
                 bus_gateway,
                 crate::known_secrets::follow(groups.system()),
+                crate::gateway::hide_stand_ins(&gateway),
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),
                 collect_programs(&components.deployment),

@@ -17,6 +17,8 @@ use crate::redaction::Redactor;
 
 /// A shorter text would also occur by chance, and be hidden there.
 const PART_BYTES_MIN: usize = 8;
+/// A shorter secret may be part of unrelated values, which hiding or replacing it would change.
+pub(crate) const PRIVATE_BYTES_MIN: usize = 2 * PART_BYTES_MIN;
 /// The length from which a field of a JSON document counts as private, whatever its name.
 const FIELD_BYTES_MIN: usize = 40;
 
@@ -43,8 +45,7 @@ pub(crate) fn hide(values: &[String]) {
 
 /// Hides the value of a secret for which scripts have a placeholder. It can still reach them as a caller's token.
 pub(crate) fn hide_private(value: &str) {
-    // A shorter one may be part of unrelated results, which hiding would change.
-    if value.len() >= 2 * PART_BYTES_MIN {
+    if value.len() >= PRIVATE_BYTES_MIN {
         hide(&[value.to_owned()]);
     }
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 
-const REDACTED: &str = "[secret]";
+pub(crate) const REDACTED: &str = "[secret]";
 /// The forms of `=`, after which a value belongs to a link's query.
 const EQUALS: [&[u8]; 2] = [b"=", b"\\u003d"];
 

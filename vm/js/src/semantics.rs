@@ -82,6 +82,8 @@ predicates! {
         stops_at_requests,
         /// The system group records the starts of nodes, and that an operator has confirmed their clocks.
         records_starts,
+        /// The system group lists the secrets that scripts compare, and a stand-in replaces their values in messages.
+        replaces_compared_secrets,
         /// A client's message is rejected if it could overflow a mailbox, also behind deferred jobs or through a bare name.
         protects_mailboxes,
         /// The messages of a stream go straight to the shards of their instances, which store the position.

@@ -190,12 +190,17 @@ impl Access {
             .filter(|text| !text.is_empty())
     }
 
-    /// Hides the secrets that serve only for comparisons, because callers send them.
-    fn hide_secrets(&self) {
+    /// Returns the values of the secrets whose rules allow nothing but comparisons.
+    pub(crate) fn compared_secrets(&self) -> Vec<String> {
         let rules = self.rules();
         let secrets = rules.policies().flat_map(|policy| &policy.secrets);
         let compared = secrets.filter(|(_, rule)| rule.hosts.is_empty() && !rule.hmac);
-        for value in compared.filter_map(|(name, _)| self.secret(name)) {
+        compared.filter_map(|(name, _)| self.secret(name)).collect()
+    }
+
+    /// Hides the secrets that serve only for comparisons, because callers send them.
+    fn hide_secrets(&self) {
+        for value in self.compared_secrets() {
             crate::known_secrets::hide_private(&value);
         }
     }

@@ -1,6 +1,6 @@
 //! Remembers which installed programs recent scripts compile to, so that a revert or a repeated deploy skips the compiler.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use cluster::message::ProgramId;
@@ -19,6 +19,7 @@ struct Entry {
     lints: Vec<vm::Diagnostic>,
     sources: vm::Sources,
     project: Option<compiler::modules::Project>,
+    compared_secrets: BTreeSet<String>,
 }
 
 struct Compilation {
@@ -48,6 +49,7 @@ impl Compilations {
                 each.sources.clone()
             },
             project: each.project.clone(),
+            compared_secrets: each.compared_secrets.clone(),
         });
         let entries = entries.collect();
         let mut all = self.0.lock();
@@ -81,6 +83,7 @@ impl Deployment {
                 lints: entry.lints.clone(),
                 sources: entry.sources.clone(),
                 project: entry.project.clone(),
+                compared_secrets: entry.compared_secrets.clone(),
                 is_return: false,
                 scope: None,
             });

@@ -80,6 +80,8 @@ pub struct Deployed {
     pub sources: vm::Sources,
     /// The project of the entry file.
     project: Option<compiler::modules::Project>,
+    /// The names of the secrets that the scripts pass to `matchesSecret`.
+    compared_secrets: BTreeSet<String>,
     /// Whether workers return to this program from a later one, in a rollback or after `git revert`.
     pub is_return: bool,
     /// The exported workers to deploy; `None` for all.
@@ -95,6 +97,7 @@ impl Deployed {
             lints: Vec::new(),
             sources: vm::Sources::default(),
             project: None,
+            compared_secrets: BTreeSet::new(),
             is_return: true,
             scope: Some(scope),
         }
@@ -273,6 +276,7 @@ fn compile_entries(scripts: &Scripts, limits: &BuildLimits) -> Result<Vec<Deploy
                 lints: compiled.lints,
                 sources: compiled.sources,
                 project: compiled.project,
+                compared_secrets: compiled.compared_secrets,
                 is_return: false,
                 scope: None,
             }),

@@ -1,12 +1,14 @@
-//! Prepares the secrets of a deploy: the salt of its placeholders, and the readable values that nodes must hide.
+//! Prepares the secrets of a deploy: the salt of its placeholders, the readable values that nodes must hide, and the
+//! secrets that they must replace in messages.
 
 use std::collections::BTreeSet;
 
-use cluster::system::{Secrets, SystemCommand};
+use cluster::system::{ComparedSecrets, Secrets, SystemCommand};
 use compiler::modules::{MANIFEST, Project, Required};
+use transport::Namespace;
 use vm::Semantics;
 
-use super::{Deployment, Scripts};
+use super::{Deployed, Deployment, Scripts};
 use crate::gateway::GatewayError;
 
 const READABLE_BYTES_MAX: usize = 16 << 10;
@@ -41,6 +43,23 @@ impl Deployment {
         self.record_and_apply(SystemCommand::RecordSecrets(Secrets { salt, readable }))
             .await?;
         Ok(self.salt())
+    }
+
+    /// Lists the secrets that these programs compare, before any caller can send a token to them.
+    pub(super) async fn record_compared_secrets(
+        &self,
+        namespace: &Namespace,
+        programs: &[Deployed],
+    ) -> Result<(), GatewayError> {
+        let names = programs.iter().flat_map(|each| &each.compared_secrets);
+        let compared: ComparedSecrets = names
+            .map(|name| (namespace.clone(), name.clone()))
+            .collect();
+        if compared.is_subset(&self.gateway.system().compared_secrets) {
+            return Ok(());
+        }
+        self.record_and_apply(SystemCommand::RecordComparedSecrets(compared))
+            .await
     }
 }
 

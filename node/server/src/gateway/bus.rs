@@ -151,7 +151,7 @@ async fn admit(
 fn target(gateway: &Gateway, message: &BusMessage) -> Result<Address, GatewayError> {
     let subject = message.subject.to_string();
     match gateway.groups.subjects().parse(&subject) {
-        Ok(Route::Worker(address)) => Ok(gateway.stored(address)),
+        Ok(Route::Worker(address)) => gateway.client_address(address),
         _ => Err(GatewayError::BadRequest(format!(
             "{subject} is not a worker subject"
         ))),

@@ -50,7 +50,8 @@ impl Gateway {
     /// # Errors
     /// If it is too large to be delivered.
     pub fn reply_body(&self, reply: vm::Data) -> Result<Body, GatewayError> {
-        let (body, max) = (Body::from_data(reply), cluster::limits::BODY_BYTES_MAX);
+        let body = Body::from_data(self.conceal(reply));
+        let max = cluster::limits::BODY_BYTES_MAX;
         if body.bytes().len() <= max {
             Ok(body)
         } else {

@@ -77,7 +77,7 @@ pub use resume::ResumePlans;
 pub(crate) use resume::group::{GroupDecision, undecided_suspension};
 pub(crate) use route::group_range;
 pub(crate) use waits::WAIT_MAX;
-pub(crate) use writes::InstanceSelector;
+pub(crate) use writes::{InstanceSelector, hide_stand_ins};
 
 /// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);
@@ -95,6 +95,7 @@ pub struct Gateway {
     message_bytes_max: usize,
     admission: admission::Admission,
     pub(crate) programs: Arc<crate::program_cache::ProgramCache>,
+    compared_secrets: crate::outgoing::ComparedSecrets,
     plans: plans::PlanCache,
     expressions: queries::expression::ExpressionCache,
     sequence: AtomicU64,
@@ -111,9 +112,11 @@ impl Gateway {
         limits: GatewayLimits,
         of_turns: vm::Limits,
         programs: Arc<crate::program_cache::ProgramCache>,
+        egress: Arc<crate::outgoing::EgressPolicy>,
     ) -> Gateway {
         Gateway {
             sequence: AtomicU64::new(groups.first_sequence()),
+            compared_secrets: crate::outgoing::ComparedSecrets::new(egress, groups.system()),
             groups,
             bus,
             spans,
@@ -194,7 +197,7 @@ impl Gateway {
         let namespace = Namespace::new(namespace)?;
         let resolved = self.resolve_name(&namespace, name);
         let name = resolved.as_deref().unwrap_or(name);
-        Ok(self.stored(Address::new(namespace, name, key)?))
+        self.client_address(Address::new(namespace, name, key)?)
     }
 
     /// Assigns a request its sequence number, id, time and trace context.

@@ -6,6 +6,7 @@ mod selection;
 mod span;
 mod streams;
 mod subjects;
+mod tokens;
 mod users;
 
 use cluster::codes;
@@ -23,6 +24,7 @@ use super::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall
 use super::{Gateway, GatewayError};
 pub(crate) use selection::InstanceSelector;
 use span::RequestSpan;
+pub(crate) use tokens::hide_stand_ins;
 use vm::Semantics;
 
 impl Gateway {
@@ -91,10 +93,11 @@ impl Gateway {
         }
     }
 
-    /// Encodes a value for the log. An oversized value is rejected here, before anything is logged.
+    /// Encodes a value from outside the cluster for the log. An oversized value is rejected here, before anything is logged.
     pub(crate) fn body(&self, value: vm::Data) -> Result<Body, GatewayError> {
         let of_shards = usize::try_from(self.limits().message_bytes).unwrap_or(usize::MAX);
         let max = of_shards.min(self.message_bytes_max);
+        let value = self.conceal(value);
         let mut body = Body::from_data(value.clone());
         if body.bytes().len() > max && self.supports(Semantics::compacts_bodies) {
             body = Body::compact(value);

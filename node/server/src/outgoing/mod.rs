@@ -6,6 +6,7 @@
 mod aws;
 mod body;
 mod budget;
+mod compared;
 mod connect;
 mod decoding;
 mod http2;
@@ -16,6 +17,7 @@ mod redirect;
 mod refusals;
 mod secrets;
 mod signing;
+mod stand_ins;
 mod stream;
 
 use std::sync::Arc;
@@ -34,11 +36,13 @@ use crate::access::AddressScope;
 use crate::proxy::Proxies;
 use crate::redaction::Redactor;
 use budget::Deadline;
+pub(crate) use compared::ComparedSecrets;
 use connect::{Connector, Tls};
 pub use policy::{DevelopmentSecrets, EgressPolicy};
 pub(crate) use pool::PooledClient;
 use pools::Pools;
 use secrets::Substitution;
+pub(crate) use stand_ins::has_stand_in;
 
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 

@@ -78,6 +78,15 @@ impl EgressPolicy {
         Some(self.secret(namespace, name).ok()?.text)
     }
 
+    /// Returns the values of the secrets that callers send: those that deploys have listed, and those whose rule allows
+    /// nothing but a comparison.
+    pub(super) fn compared_values(&self, listed: &cluster::system::ComparedSecrets) -> Vec<String> {
+        let listed = listed.iter();
+        let listed = listed.filter_map(|(namespace, name)| self.signing_secret(namespace, name));
+        let by_rule = self.access.iter().flat_map(|it| it.compared_secrets());
+        listed.chain(by_rule).collect()
+    }
+
     /// Returns a secret of a namespace.
     pub(super) fn secret(&self, namespace: &Namespace, name: &str) -> Result<Secret, HttpError> {
         let rule = self

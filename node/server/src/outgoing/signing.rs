@@ -6,12 +6,13 @@ use cluster_raft::ports::http::{HttpError, HttpRequest, HttpResponse};
 use ring::{digest, hmac};
 
 use super::policy::EgressPolicy;
+use super::stand_ins;
 
 /// The scheme of a request that the node answers itself.
 pub(super) const SCHEME: &str = "secret:";
 
 /// Answers `secret:NAME/HASH/DATA` with the HMAC of the Base64url data, in hexadecimal. Answers
-/// `secret:NAME/EQUALS/DIGEST` with whether the secret has that SHA-256 digest, which is in Base64.
+/// `secret:NAME/EQUALS/DIGEST` with whether the secret or its stand-in has that SHA-256 digest, which is in Base64.
 pub(super) fn answer(
     egress: &EgressPolicy,
     request: &HttpRequest,
@@ -36,9 +37,8 @@ pub(super) fn answer(
     };
     if hash == "EQUALS" {
         let secret = egress.secret(&request.namespace, name)?;
-        let own = STANDARD.encode(digest::digest(&digest::SHA256, secret.text.as_bytes()));
-        // The hashes of BLAKE3 are compared in constant time.
-        let is_equal = blake3::hash(own.as_bytes()) == blake3::hash(data.as_bytes());
+        let is_equal =
+            has_digest(&secret.text, data) || has_digest(&stand_ins::of(&secret.text), data);
         if is_equal {
             crate::known_secrets::hide_private(&secret.text);
         }
@@ -71,4 +71,11 @@ pub(super) fn answer(
             .map(|byte| format!("{byte:02x}"))
             .collect(),
     ))
+}
+
+/// Returns whether a text has this SHA-256 digest, which is in Base64.
+fn has_digest(text: &str, expected: &str) -> bool {
+    let own = STANDARD.encode(digest::digest(&digest::SHA256, text.as_bytes()));
+    // The hashes of BLAKE3 are compared in constant time.
+    blake3::hash(own.as_bytes()) == blake3::hash(expected.as_bytes())
 }

@@ -1,6 +1,7 @@
 //! Tests permissions over HTTP and on the bus, and the handling of secrets.
 
 mod access;
+mod callers_tokens;
 mod forwarded_requests;
 mod identity;
 mod origins_and_namespaces;

@@ -41,7 +41,7 @@ fn repeat(received: &RecordedRequest) -> Option<String> {
 }
 
 /// Returns the files below a directory that contain the secret.
-fn with_secret(directory: &Path) -> Vec<String> {
+pub(super) fn with_secret(directory: &Path) -> Vec<String> {
     // The running node may rename or delete a file during the scan. Skipping that file could miss the secret.
     until("a complete scan of the data", TIMEOUT, || {
         match scan(directory) {
@@ -169,10 +169,16 @@ fn a_known_key_is_neither_shown_nor_deployed() {
         history.contains("[secret]") && !history.contains(SECRET),
         "{history}"
     );
-    let recording = troupe(&["record", "Door/1", "--to", "open"]);
-    recording
-        .expect_code(1)
-        .reports(&["a recording would reveal"]);
+    let manifest = json!({ "variables": { "BANK": { "secret": "bank" } } }).to_string();
+    std::fs::write(directory.path().join("troupe.project.json"), manifest).unwrap();
+    std::fs::write(directory.path().join("door.js"), DOOR).unwrap();
+    troupe(&["record", "Door/1", "--to", "open"]).expect_code(0);
+    troupe(&["test", "open.test.js"]).expect_code(0);
+    let with_key = with_secret(directory.path());
+    assert_eq!(
+        with_key,
+        [directory.path().join("secrets/bank").display().to_string()]
+    );
 }
 
 #[test]

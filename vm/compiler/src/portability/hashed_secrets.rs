@@ -2,6 +2,8 @@
 //!
 //! Values are followed backwards from each hash. Within a package, functions and properties are matched by name. Return
 //! values are not followed; the runtime's `crypto/secrets.ts` notices those uses when they happen.
+//!
+//! The same search finds the secrets that reach `matchesSecret`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +17,7 @@ use vm::source::{Source, Span};
 
 use super::file::{File, STEPS_MAX, bound};
 use super::program::Program;
-use crate::modules::Package;
+use crate::modules::{Package, Variables};
 use crate::syntax::required_specifier;
 
 /// Libraries implement these in JavaScript, so the runtime never sees their input.
@@ -39,6 +41,8 @@ const DEFAULT_EXPORT: &str = "default";
 enum Holder {
     /// The input of a hash.
     Hash,
+    /// The first argument of `matchesSecret`.
+    Comparison,
     Parameter {
         package: String,
         function: String,
@@ -128,6 +132,11 @@ impl Facts {
         let function = imported_name(file, callee).unwrap_or(name);
         for (position, argument) in arguments.iter().enumerate() {
             match argument.as_expression() {
+                Some(value) if function == "matchesSecret" && position == 0 => {
+                    self.add(file, Holder::Comparison, value);
+                    // The script may have its own function of that name.
+                    self.add(file, parameter(package, function, position), value);
+                }
                 Some(value) if is_library_hash || hashed == Some(position) => {
                     self.add(file, Holder::Hash, value);
                 }
@@ -146,25 +155,41 @@ impl Facts {
             value.is_some_and(|value| vm::placeholder::find(value).is_some())
         };
         let mut secrets = BTreeMap::new();
-        let mut seen = BTreeSet::new();
-        let mut open = vec![&Holder::Hash];
-        while let Some(holder) = open.pop() {
-            for origin in self.flows.get(holder).into_iter().flatten() {
-                match origin {
-                    Origin::Holder(next) if seen.insert(next) => open.push(next),
-                    Origin::Variable { name, file, span }
-                        if is_secret(name) && !self.reported.contains(name) =>
-                    {
-                        secrets.insert(name, program.origin(*file).unwrap_or(*span));
-                    }
-                    _ => {}
-                }
+        for (name, file, span) in self.variables_in(&Holder::Hash) {
+            if is_secret(name) && !self.reported.contains(name) {
+                secrets.insert(name, program.origin(file).unwrap_or(span));
             }
         }
         secrets
             .into_iter()
             .map(|(name, span)| lint(name, span))
             .collect()
+    }
+
+    /// Returns the names of the secrets that the scripts pass to `matchesSecret`.
+    pub(crate) fn compared(&self, variables: &Variables) -> BTreeSet<String> {
+        let reads = self.variables_in(&Holder::Comparison).into_iter();
+        let placeholders = reads.filter_map(|(name, ..)| variables.get(name));
+        placeholders
+            .filter_map(|value| Some(vm::placeholder::find(value)?.1.to_owned()))
+            .collect()
+    }
+
+    /// Returns the reads of `process.env` whose values reach a holder, each with its file and location.
+    fn variables_in(&self, target: &Holder) -> Vec<(&String, usize, Span)> {
+        let mut reads = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut open = vec![target];
+        while let Some(holder) = open.pop() {
+            for origin in self.flows.get(holder).into_iter().flatten() {
+                match origin {
+                    Origin::Holder(next) if seen.insert(next) => open.push(next),
+                    Origin::Holder(_) => {}
+                    Origin::Variable { name, file, span } => reads.push((name, *file, *span)),
+                }
+            }
+        }
+        reads
     }
 }
 
@@ -289,6 +314,12 @@ fn origins_of<'a>(file: &File<'_, 'a>, value: &Expression<'a>) -> Vec<Origin> {
             }
             Expression::StaticMemberExpression(it) => {
                 origins.extend(member(file, Some(&it.object), &it.property.name, it.span));
+            }
+            Expression::ComputedMemberExpression(it)
+                if it.object.is_specific_member_access("process", "env")
+                    && let Some(name) = it.static_property_name() =>
+            {
+                origins.extend(member(file, Some(&it.object), name.as_str(), it.span));
             }
             Expression::Identifier(name)
                 if let Some(symbol) = file.symbol(name)

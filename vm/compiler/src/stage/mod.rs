@@ -24,7 +24,7 @@ mod timers;
 mod workers;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vm::bytecode::standard::FileOrigin;
 use vm::codes;
@@ -66,6 +66,8 @@ pub struct Compiled {
     pub sources: Sources,
     /// The project of the entry file.
     pub project: Option<Project>,
+    /// The names of the secrets that the scripts pass to `matchesSecret`.
+    pub compared_secrets: BTreeSet<String>,
 }
 
 /// The build stage of one module.
@@ -277,6 +279,7 @@ fn build(
         lints,
         sources,
         project: graph.project.clone(),
+        compared_secrets: module.facts.hashed_secrets.compared(&graph.variables),
     })
 }
 

@@ -285,6 +285,10 @@ impl Deployment {
         }
         deploy.programs = self.compiled(scripts).await?;
         self.check_supported(&deploy.programs)?;
+        if !deploy.is_dry_run() {
+            self.record_compared_secrets(&deploy.namespace, &deploy.programs)
+                .await?;
+        }
         deploy.preview_trees();
         Box::pin(self.check_replaced_keys(deploy, scripts)).await?;
         deploy.checked_at = self.await_earlier_rollouts(deploy).await;
