@@ -66,6 +66,12 @@ impl RunInProgress {
         }
     }
 
+    /// Returns the encoded run, in which a search can find its strings. It is empty if the recording is damaged.
+    #[must_use]
+    pub fn heap(&self) -> Vec<u8> {
+        STANDARD.decode(&self.snapshot).unwrap_or_default()
+    }
+
     /// Decodes the run of `step` for `program`, and migrates it if the recorded program in `scripts` is another one.
     pub(super) fn resume(
         &self,

@@ -58,7 +58,7 @@ pub use in_progress::RunInProgress;
 pub use late_start::{late_start, resumed_start};
 pub use migration_check::{BlockedWait, MigrationFailure, MigrationOptions, MigrationReport};
 pub use playback::Playback;
-pub use redact::redact;
+pub use redact::{redact, redact_texts};
 pub use replay::{Programs, Replay};
 pub use replies::ExternalCall;
 pub use results::{Emitted, FinalState, PlaybackResult};

@@ -35,16 +35,6 @@ pub fn redact(
             step.of
         )));
     }
-    if let Some(step) = recording
-        .steps
-        .iter()
-        .find(|step| inherits_objects(&step.input))
-    {
-        return Err(RecordingError::NotRedacted(format!(
-            "cannot hide data in the encoded objects that {} inherits at step {}; record a run that did not restart",
-            step.of, step.step
-        )));
-    }
     let mut replacements = Replacements::default();
     for pattern in patterns {
         let path = parts(pattern);
@@ -59,7 +49,49 @@ pub fn redact(
             )));
         }
     }
-    let redactor = Redactor::new(&replacements, patterns)?;
+    apply(
+        recording,
+        &Redactor::new(&replacements, patterns)?,
+        programs,
+    )
+}
+
+/// Redacts these strings wherever they occur, except in the [heap](super::RunInProgress::heap) of a run.
+///
+/// # Errors
+/// Fails if the scripts' behaviour depends on the strings, or one is inside an encoded value.
+pub fn redact_texts(
+    recording: &mut Recording,
+    texts: &[&str],
+    programs: &Programs<'_>,
+) -> Result<(), RecordingError> {
+    let mut replacements = Replacements::default();
+    for text in texts {
+        let other = replacement_for(text, &replacements.texts);
+        replacements
+            .texts
+            .entry((*text).to_owned())
+            .or_insert(other);
+    }
+    apply(recording, &Redactor::new(&replacements, &[])?, programs)
+}
+
+/// Replaces the values, and checks that the scripts still behave as recorded.
+fn apply(
+    recording: &mut Recording,
+    redactor: &Redactor<'_>,
+    programs: &Programs<'_>,
+) -> Result<(), RecordingError> {
+    if let Some(step) = recording
+        .steps
+        .iter()
+        .find(|step| inherits_objects(&step.input))
+    {
+        return Err(RecordingError::NotRedacted(format!(
+            "cannot hide data in the encoded objects that {} inherits at step {}; record a run that did not restart",
+            step.of, step.step
+        )));
+    }
     let mut encoded = None;
     visit_values(recording, &mut |recorded| {
         let shown = recorded.readable();

@@ -25,6 +25,7 @@ use super::pages::{self, Items, Order, Until};
 use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
 use super::{Context, sse, views};
 use crate::gateway::{Consistency, GatewayError, queries};
+use crate::inspection::IssuedTokens;
 
 /// `?limit=&cursor=&order=&run=&input=&until=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -105,12 +106,13 @@ pub(super) async fn page_or_stream(
         Order::Newest => (!rest.is_empty()).then(|| rest.end - 1),
     };
     let call_times = context.inspection()?.call_times(&address, &steps).await;
+    let tokens = reader.tokens(&steps).await?;
     let events = steps
         .iter()
         .map(|(step, record)| view(*step, record, &call_times));
     let events = events.collect::<Result<_, _>>()?;
     let next = next.map(|next| next.to_string());
-    Ok(Json(HistoryPage { events, next }).into_response())
+    Ok(Json(tokens.hide(HistoryPage { events, next })?).into_response())
 }
 
 fn parse_inputs(text: &str) -> Result<Vec<&'static str>, GatewayError> {
@@ -135,6 +137,24 @@ struct Reader {
     incarnation: Incarnation,
     run: Option<String>,
     inputs: Option<Vec<&'static str>>,
+}
+
+impl Reader {
+    /// Returns the tokens to hide in these steps, which may be older than those that a search reaches.
+    async fn tokens(&self, steps: &[(u64, HistoryRecord)]) -> Result<IssuedTokens, GatewayError> {
+        if steps.is_empty() {
+            return Ok(IssuedTokens::default());
+        }
+        let mut tokens = self
+            .context
+            .inspection()?
+            .issued_tokens(&self.address)
+            .await?;
+        for (_, step) in steps {
+            tokens.add_step(step);
+        }
+        Ok(tokens)
+    }
 }
 
 impl Items for Reader {
@@ -183,6 +203,7 @@ impl sse::Source for Reader {
             .inspection()?
             .call_times(&self.address, &steps)
             .await;
+        let tokens = self.tokens(&steps).await?;
         let event = |step: u64, record: &HistoryRecord| {
             let shown = view(
                 step,
@@ -190,6 +211,7 @@ impl sse::Source for Reader {
                 &call_times,
             )
             .ok()?;
+            let shown = tokens.hide(shown).ok()?;
             sse::Event::json(&format!("{}-{step}", self.incarnation.0), &shown)
         };
         Ok(steps

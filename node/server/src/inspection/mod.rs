@@ -16,6 +16,7 @@ mod restarts;
 mod results;
 mod runs;
 mod stories;
+mod tokens;
 
 use std::sync::Arc;
 
@@ -32,12 +33,14 @@ pub use recordings::RecordingOptions;
 pub use relations::Relations;
 pub use runs::ending;
 pub use stories::Story;
+pub(crate) use tokens::IssuedTokens;
 
 /// Reads instances and replays their history.
 pub struct Inspection {
     gateway: Arc<Gateway>,
     /// Allows one replay at a time, so that replays do not starve live turns.
     replay_permits: Semaphore,
+    token_scans: tokens::Scans,
 }
 
 impl Inspection {
@@ -47,6 +50,7 @@ impl Inspection {
         Inspection {
             gateway,
             replay_permits: Semaphore::new(1),
+            token_scans: tokens::Scans::default(),
         }
     }
 }

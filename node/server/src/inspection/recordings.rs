@@ -18,6 +18,7 @@ use sandbox::recording::{
 use transport::{Address, HybridTime, MessageId, ShardId};
 use vm::{Program, Worker, WorkerDefinition};
 
+use super::tokens::{self, IssuedTokens};
 use super::{HistoryPoint, Inspection, Story};
 use crate::gateway::replaying::program_of;
 use crate::gateway::{Consistency, GatewayError};
@@ -63,6 +64,7 @@ type GatheredStep = (HybridTime, Step, Option<ProgramId>);
 struct Gathered {
     histories: BTreeMap<Address, Vec<GatheredStep>>,
     programs: BTreeMap<ProgramId, Arc<Program>>,
+    tokens: IssuedTokens,
 }
 
 /// The result of replaying a range of steps.
@@ -94,7 +96,7 @@ impl Inspection {
             self.gather(&mut gathered, part).await?;
         }
         loop {
-            let recording = compute(&gathered, Vec::new()).await?;
+            let recording = compute(&gathered).await?;
             let known = gathered.histories.len();
             for child in children(&recording, &gathered) {
                 // Skip a child whose history was pruned. The recording treats its messages as external inputs.
@@ -105,11 +107,7 @@ impl Inspection {
                 }
             }
             if gathered.histories.len() == known {
-                return if options.hide.is_empty() {
-                    Ok(recording)
-                } else {
-                    compute(&gathered, options.hide).await
-                };
+                return redact(recording, gathered, options.hide).await;
             }
         }
     }
@@ -246,6 +244,9 @@ impl Inspection {
             let step = recording::step_of(&replayed.part.of, *number, record)?;
             steps.extend(step.map(|step| (record.stamp.time, step, program)));
         }
+        gathered
+            .tokens
+            .extend(self.issued_tokens(&replayed.part.of).await?);
         gathered.histories.insert(replayed.part.of, steps);
         Ok(())
     }
@@ -499,9 +500,9 @@ fn starts_run(record: &HistoryRecord) -> bool {
 }
 
 /// Replays the collected steps and builds the recording.
-async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, GatewayError> {
+async fn compute(gathered: &Gathered) -> Result<Recording, GatewayError> {
     let gathered = gathered.clone();
-    let computed = tokio::task::spawn_blocking(move || {
+    on_blocking_thread(move || {
         let mut started = BTreeMap::new();
         let histories = gathered.histories.into_values().map(|steps| {
             let steps = steps.into_iter().map(|(sent, step, program)| {
@@ -520,16 +521,6 @@ async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, Ga
             gathered.programs.get(id).cloned()
         };
         Replay::new(&programs).record(&mut recording)?;
-        if !hide.is_empty() {
-            // Anonymizing may change addresses, so identify runs by id.
-            let runs = recording.steps.iter().filter_map(|step| {
-                let id = started.get(&(step.of.clone(), step.step))?;
-                Some(((step.run, step.step), gathered.programs.get(id)?.clone()))
-            });
-            let runs: BTreeMap<_, _> = runs.collect();
-            let programs = |step: &Step, _: &str| runs.get(&(step.run, step.step)).cloned();
-            recording::redact(&mut recording, &hide, &programs)?;
-        }
         // A recording is meant for a repository, and an encoded program cannot be redacted.
         let has_secret =
             |source: &vm::Source| crate::known_secrets::redact(&source.text) != source.text;
@@ -551,12 +542,45 @@ async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, Ga
             }
             recording.scripts.clear();
         }
-        Ok::<_, RecordingError>(recording)
-    });
-    let computed = computed.await.map_err(|error| GatewayError::Unavailable {
-        detail: format!("internal error in the recording: {error}"),
-        unknown: false,
-    })?;
+        Ok(recording)
+    })
+    .await
+}
+
+/// Replaces the OAuth tokens in a recording, and the properties at the paths `hide`.
+async fn redact(
+    mut recording: Recording,
+    gathered: Gathered,
+    hide: Vec<String>,
+) -> Result<Recording, GatewayError> {
+    on_blocking_thread(move || {
+        // Anonymizing may change addresses, so identify runs by id.
+        let steps = gathered.histories.values().flatten();
+        let runs = steps.filter_map(|(_, step, program)| {
+            let program = gathered.programs.get(program.as_ref()?)?;
+            Some(((step.run, step.step), Arc::clone(program)))
+        });
+        let runs: BTreeMap<_, _> = runs.collect();
+        let programs = |step: &Step, _: &str| runs.get(&(step.run, step.step)).cloned();
+        tokens::replace_in(&mut recording, gathered.tokens, &programs)?;
+        if !hide.is_empty() {
+            recording::redact(&mut recording, &hide, &programs)?;
+        }
+        Ok(recording)
+    })
+    .await
+}
+
+async fn on_blocking_thread(
+    work: impl FnOnce() -> Result<Recording, RecordingError> + Send + 'static,
+) -> Result<Recording, GatewayError> {
+    let computed =
+        tokio::task::spawn_blocking(work)
+            .await
+            .map_err(|error| GatewayError::Unavailable {
+                detail: format!("internal error in the recording: {error}"),
+                unknown: false,
+            })?;
     Ok(computed?)
 }
 

@@ -4,6 +4,7 @@ mod access;
 mod callers_tokens;
 mod forwarded_requests;
 mod identity;
+mod oauth_tokens;
 mod origins_and_namespaces;
 mod read_permissions;
 mod secrets;

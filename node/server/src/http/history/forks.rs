@@ -56,7 +56,12 @@ pub(in crate::http) async fn make(
         .inspection()?
         .fork(&address, when, changes, &may_read)
         .await?;
-    Ok(Json(view(step, &forked)))
+    let view = view(step, &forked);
+    let mut tokens = context.inspection()?.issued_tokens(&address).await?;
+    for sent in view.then.iter().chain(&view.now).chain(&view.unanswered) {
+        tokens.add_request(sent.message.as_str());
+    }
+    tokens.hide(view).map(Json)
 }
 
 fn view(step: u64, forked: &ForkResult) -> ForkView {

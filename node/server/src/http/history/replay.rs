@@ -17,7 +17,7 @@ use crate::http::deploys::programs;
 use crate::http::instances::instance_address;
 use crate::http::request::{Body, PAGE_MAX, Parameters, PathParameters, ScriptsBody, page_default};
 use crate::http::{Context, views};
-use crate::inspection::{CutSelection, HistoryPoint, RecordingOptions, StepRange};
+use crate::inspection::{CutSelection, HistoryPoint, IssuedTokens, RecordingOptions, StepRange};
 
 /// `?at=&from=&to=&show=&limit=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -83,6 +83,13 @@ pub(in crate::http) async fn moment(
         .inspection()?
         .states_at(selection, &may_read)
         .await?;
+    let mut tokens = IssuedTokens::default();
+    for (address, last) in &states {
+        tokens.extend(context.inspection()?.issued_tokens(address).await?);
+        if let Some(last) = last {
+            tokens.add_step(&last.record);
+        }
+    }
     let states = states.into_iter().map(|(address, last)| {
         Ok(InstanceAtView {
             instance: address.to_string(),
@@ -92,9 +99,8 @@ pub(in crate::http) async fn moment(
                 .transpose()?,
         })
     });
-    Ok(Json(MomentView {
-        instances: states.collect::<Result<_, GatewayError>>()?,
-    }))
+    let instances = states.collect::<Result<_, GatewayError>>()?;
+    tokens.hide(MomentView { instances }).map(Json)
 }
 
 /// Parses `NAME/KEY` addresses.
@@ -232,15 +238,20 @@ async fn page(
         with,
     };
     let past = context.inspection()?.past_states(&address, range).await?;
+    let mut tokens = context.inspection()?.issued_tokens(&address).await?;
+    for step in &past.steps {
+        tokens.add_step(&step.record);
+    }
     let steps = past
         .steps
         .iter()
         .map(|step| step_view(step, expression.as_ref()));
-    Ok(Json(PastPage {
+    let page = PastPage {
         steps: steps.collect::<Result<_, _>>()?,
         next: past.next.map(|next| next.to_string()),
         first_difference: past.first_difference,
-    }))
+    };
+    tokens.hide(page).map(Json)
 }
 
 fn step_view(

@@ -52,7 +52,7 @@ pub(in crate::http) async fn show(
         }
         _ => None,
     };
-    Ok(Json(StepView {
+    let view = StepView {
         instance: address.to_string(),
         event: views::event(step, &record)?,
         last,
@@ -62,7 +62,13 @@ pub(in crate::http) async fn show(
         value: result
             .and_then(Result::ok)
             .map(|value| JsonText::of(value.to_json())),
-    }))
+    };
+    let mut tokens = context.inspection()?.issued_tokens(&address).await?;
+    tokens.add_step(&record);
+    for sent in view.turn.iter().flat_map(|turn| &turn.sent) {
+        tokens.add_request(sent.message.as_str());
+    }
+    tokens.hide(view).map(Json)
 }
 
 /// Evaluates an expression after a step, or before one of its statements. The inner error is what the expression threw.

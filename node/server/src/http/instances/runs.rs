@@ -139,9 +139,8 @@ pub(in crate::http) async fn calls(
     Parameters(parameters): Parameters<CallParameters>,
 ) -> Result<Json<api::CallRecordPage>, GatewayError> {
     let address = instance_address(&context, &path).await?;
-    context
-        .inspection()?
-        .call_records(&address, parameters.until)
-        .await
-        .map(Json)
+    let inspection = context.inspection()?;
+    let page = inspection.call_records(&address, parameters.until).await?;
+    let tokens = inspection.issued_tokens(&address).await?;
+    tokens.hide(page).map(Json)
 }
