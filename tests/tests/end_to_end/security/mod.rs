@@ -1,8 +1,10 @@
 //! Tests permissions over HTTP and on the bus, and the handling of secrets.
 
 mod access;
+mod callers_tokens;
 mod forwarded_requests;
 mod identity;
+mod oauth_tokens;
 mod origins_and_namespaces;
 mod read_permissions;
 mod secrets;
