@@ -35,6 +35,9 @@ pub struct DevArguments {
     /// Allow access from other machines without authentication; every client gets full permissions
     #[arg(long, env = "TROUPE_OPEN")]
     pub open: bool,
+    /// Accept tokens from other machines without a certificate, because the network or a proxy encrypts
+    #[arg(long, env = "TROUPE_PLAIN_HTTP")]
+    pub plain_http: bool,
     /// Directory created by `troupe secrets new`, to try permissions and the rules of secrets; clients then need a token
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub secrets: Option<PathBuf>,

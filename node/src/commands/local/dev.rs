@@ -94,6 +94,7 @@ fn config(arguments: &DevArguments) -> anyhow::Result<Config> {
         groups: arguments.groups,
         split_after: arguments.split_after.clone(),
         open: arguments.open,
+        plain_http: arguments.plain_http,
         secrets: arguments.secrets.clone(),
         otlp: arguments.otlp.clone(),
         spans: arguments.spans,
