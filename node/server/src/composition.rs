@@ -108,8 +108,7 @@ impl Node {
         let left = leaving.subscribe();
         let (backups, lacks_consent) = (context.backups.clone(), context.has_plain_tokens);
         let test_clock = context.test_clock.as_ref().map(|it| Arc::clone(&it.clock));
-        let bodies = context.bodies.clone();
-        let access = context.access.clone();
+        let (bodies, access) = (context.bodies.clone(), context.access.clone());
         let server = Server::start(listener, context)?;
         let bus = Arc::clone(&buses.traffic);
         let outgoing = (client(config, http, &egress, &bodies), Arc::clone(&egress));
@@ -118,9 +117,7 @@ impl Node {
         (settings.startup, settings.test_clock, settings.bodies) = (startup, test_clock, bodies);
         settings.console = console.clone().map(|it| it as Arc<dyn ConsoleSink>);
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
-        if !lacks_consent {
-            plain_http::note_compliance(config)?;
-        }
+        plain_http::note_compliance(config, lacks_consent)?;
         let groups = Groups::start(settings, ports).await?;
         identify(&groups, &config.name, sink.as_deref(), console.as_deref());
         groups.set_problem_source(with_refusals(problems, Arc::clone(&egress)));

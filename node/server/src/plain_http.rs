@@ -33,10 +33,10 @@ pub(crate) fn check(config: &Config, http: SocketAddr) -> anyhow::Result<bool> {
     )
 }
 
-/// Makes the rule apply to all later starts.
-pub(crate) fn note_compliance(config: &Config) -> anyhow::Result<()> {
+/// Makes the rule apply to all later starts, unless the node still runs without consent.
+pub(crate) fn note_compliance(config: &Config, lacks_consent: bool) -> anyhow::Result<()> {
     let path = marker(config);
-    if path.exists() {
+    if lacks_consent || path.exists() {
         return Ok(());
     }
     std::fs::write(&path, "").with_context(|| format!("cannot write `{}`", path.display()))

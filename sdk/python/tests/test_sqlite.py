@@ -74,14 +74,14 @@ def age(engine, hours):
         connection.execute(text(f"UPDATE troupe_transactions SET expires_at_ms = expires_at_ms - {hours * 3_600_000}"))
 
 
-@pytest.mark.parametrize("retention", [0, True, "1ms", "23h", 86_399.999])
-def test_a_retention_that_a_resend_can_outlast_is_refused(engine, retention):
-    with pytest.raises(ValueError, match="at least one day"):
+@pytest.mark.parametrize("retention", [0, True])
+def test_a_retention_that_is_no_duration_is_refused(engine, retention):
+    with pytest.raises(ValueError, match="positive duration"):
         deliver(engine, retention=retention)
     assert count(engine) == 0
 
 
-@pytest.mark.parametrize(("retention", "deadline_days", "kept_days"), [("7d", 1, 7), ("1d", 1, 2), ("7d", 30, 31)])
+@pytest.mark.parametrize(("retention", "deadline_days", "kept_days"), [("7d", 1, 7), ("1s", 1, 2), ("7d", 30, 31)])
 def test_a_result_is_kept_for_its_retention_and_a_day_past_the_deadline(engine, retention, deadline_days, kept_days):
     with FakeContext(key="a", deadline=time.time() + deadline_days * 86_400):
         troupe.transaction(engine, insert, retention=retention)

@@ -164,7 +164,8 @@ impl<'a> Functions<'a> {
 #[inline]
 fn adapt_to(machine: &mut Machine<'_>, program: &Program, worker: &WorkerDefinition) {
     if let Some(rules) = worker.tree_rules(machine.semantics) {
-        machine.state.is_strict = worker.is_strict(machine.semantics);
+        // A reactive function often computes with sources that have no value yet.
+        machine.state.is_strict = worker.is_strict(machine.semantics) && !worker.options.reactive;
         machine.state.parses_all_dates = true;
         machine.state.watched_key = Some("secret");
         machine.state.is_in_tree = program.is_standard() && !rules.preserves_values;

@@ -73,8 +73,8 @@ def transaction(
 
     Returns the result as JSON in both cases. `database` is a `ConnectionPool` of psycopg, or an `Engine` or a
     `sessionmaker` of SQLAlchemy. `name` distinguishes several transactions of one handler. The result is kept for
-    `retention`, which is at least one day, and also until a day after the request's deadline. If the step sets
-    `keyLifetime`, `retention` must exceed it by a day. `isolation_level` defaults to that of the connection.
+    `retention`, and at least until a day after the request's deadline. If the step sets `keyLifetime`, `retention`
+    must exceed it by a day. `isolation_level` defaults to that of the connection.
     """
     if inspect.iscoroutinefunction(work):
         raise TypeError("an `async def` function needs `await troupe.async_transaction(…)`")
@@ -165,10 +165,11 @@ class _Record:
         key = [getattr(request, "_service_name", ""), request.key, name]
         self.key = json.dumps(key, ensure_ascii=False, separators=(",", ":"))
         retention_ms = milliseconds(retention)
-        if retention_ms < _RESEND_WINDOW_MS:
-            raise ValueError("`retention` must be at least one day, because Troupe can resend a request for that long")
+        if retention_ms <= 0 or isinstance(retention, bool):
+            raise ValueError("`retention` must be a positive duration")
         # A node repeats a request until its deadline, and the last resend of a step can wait in a queue as long again.
-        until_deadline_ms = round((request.deadline - time.time()) * 1000)
+        # A context that a test has built may have no deadline.
+        until_deadline_ms = round(max(0, getattr(request, "deadline", 0) - time.time()) * 1000)
         self.retention_ms = max(retention_ms, until_deadline_ms + _RESEND_WINDOW_MS)
         self._key = _literal(self.key.encode())
         isolation = [f"SET TRANSACTION ISOLATION LEVEL {isolation_level}"] if isolation_level else []

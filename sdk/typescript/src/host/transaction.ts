@@ -14,7 +14,7 @@ export interface TransactionOptions {
   /** Distinguishes several transactions of one handler. */
   name?: string;
   /**
-   * How long the result is kept: at least one day, by default 7. It is also kept until a day after the request's
+   * How long the result is kept, by default 7 days. It is kept at least until a day after the request's
    * deadline. If the step sets `keyLifetime`, this must exceed it by a day.
    */
   retentionMs?: number;
@@ -152,9 +152,8 @@ function checkOptions(options: TransactionOptions): void {
   if (unknown !== undefined) throw new TroupeError("E-setting", `\`transaction\` has no option \`${unknown}\`; ${advice}`);
   // Stored keys can have the index of a loop as their name.
   if (typeof name !== "string" && !Number.isSafeInteger(name)) throw new TroupeError("E-setting", "`name` must be a string");
-  if (!Number.isSafeInteger(retentionMs) || retentionMs < RESEND_WINDOW_MS) {
-    const reason = "because Troupe can resend a request for that long";
-    throw new TroupeError("E-setting", `\`retentionMs\` must be an integer of at least ${RESEND_WINDOW_MS} (one day), ${reason}`);
+  if (!Number.isSafeInteger(retentionMs) || retentionMs <= 0) {
+    throw new TroupeError("E-setting", "`retentionMs` must be a positive integer");
   }
   if (isolationLevel !== undefined && !ISOLATION_LEVELS.includes(isolationLevel)) {
     throw new TroupeError("E-setting", `\`isolationLevel\` must be one of: ${ISOLATION_LEVELS.join(", ")}`);
@@ -166,7 +165,7 @@ function checkOptions(options: TransactionOptions): void {
  * A context that a test has built may have no deadline.
  */
 function duplicatesPossibleForMs({ deadline }: Partial<Context>): number {
-  return (deadline ? deadline.getTime() - Date.now() : 0) + RESEND_WINDOW_MS;
+  return Math.max(0, deadline ? deadline.getTime() - Date.now() : 0) + RESEND_WINDOW_MS;
 }
 
 function warnOnce(message: string): void {

@@ -181,17 +181,9 @@ test("other databases and open transactions are refused", async () => {
   await Promise.all([knex.transaction(nested), kysely.transaction().execute(nested), postgresJs.begin(nested), drizzle(pool).transaction(nested)]);
 });
 
-test("a retention that a resend can outlast is refused before anything is written", async () => {
-  for (const retentionMs of [1, 23 * 3_600_000, DAY_MS - 1]) {
-    await assert.rejects(deliver("a", () => libraries.Pg(insert, { retentionMs })), { code: "E-setting", message: /one day/ });
-  }
-  assert.equal(await count("orders"), 0);
-  assert.equal(await deliver("a", () => libraries.Pg(insert, { retentionMs: DAY_MS })), 1);
-});
-
 for (const { retentionDays, deadlineDays, keptDays } of [
   { retentionDays: 7, deadlineDays: 1, keptDays: 7 },
-  { retentionDays: 1, deadlineDays: 1, keptDays: 2 },
+  { retentionDays: 0.5, deadlineDays: 1, keptDays: 2 },
   { retentionDays: 7, deadlineDays: 30, keptDays: 31 },
 ]) test(`a retention of ${retentionDays} d with a deadline in ${deadlineDays} d keeps a result for ${keptDays} d`, async () => {
   const deadline = new Date(Date.now() + deadlineDays * DAY_MS);

@@ -58,13 +58,6 @@ class Library:
                 await self.deliver("a", **options)
         self.assertEqual(self.count("orders"), 0)
 
-    async def test_a_retention_that_a_resend_can_outlast_is_refused(self):
-        for retention in ("1ms", "23h", 86_399.999):
-            with self.assertRaisesRegex(ValueError, "at least one day"):
-                await self.deliver("a", retention=retention)
-        self.assertEqual(self.count("orders"), 0)
-        self.assertEqual(await self.deliver("a", retention="1d"), 1)
-
     async def test_a_result_is_kept_until_a_day_after_the_deadline(self):
         with FakeContext(key="a", deadline=time.time() + 30 * 86_400):
             await self.transact(lambda handle: self.scalar(handle, INSERT))

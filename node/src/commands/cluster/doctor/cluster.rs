@@ -142,7 +142,17 @@ fn paused(view: &ClusterView) -> Option<Check> {
 
 /// Converts a problem that a node reports into a check.
 fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
-    let (what, hint) = match problem.kind.as_str() {
+    let (what, hint) = subject_and_hint(problem);
+    let found = format!("{}: {}", node.name, problem.message);
+    if problem.warning {
+        Check::doubtful(what, found, hint)
+    } else {
+        Check::bad(what, found, hint)
+    }
+}
+
+fn subject_and_hint(problem: &NodeProblem) -> (&'static str, &'static str) {
+    match problem.kind.as_str() {
         "disk" => (
             "disk",
             "free up disk space on that node; it rejects new work until then",
@@ -205,12 +215,6 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
         ),
         "backup" => ("backup", "fix the cause; the node retries automatically"),
         _ => ("node", "see that node's log"),
-    };
-    let found = format!("{}: {}", node.name, problem.message);
-    if problem.warning {
-        Check::doubtful(what, found, hint)
-    } else {
-        Check::bad(what, found, hint)
     }
 }
 
