@@ -8,6 +8,7 @@ import { inherited } from "../options.ts";
 import type { Message } from "../records.ts";
 import { saveWrite } from "../results.ts";
 import { isInThisTurn, scheduler, scopeOfWrites } from "../tasks.ts";
+import { deliverReport } from "./chunks.ts";
 import { announceHost, isRepeatable } from "./hosts.ts";
 import { hasUndos, updateShield } from "./effects.ts";
 import { recordPart } from "./parts.ts";
@@ -40,13 +41,6 @@ function continueRepetition({ step }: Request): void {
   if (step.repetition?.resumes === resumes) scheduler("repeatStep", step.repetition.retry);
 }
 
-/** The shard counts the streams of one call, but each resend is another call. */
-function withAttempt(request: Request, report: Batch): object {
-  if (report?.type !== "chunks") return report;
-  if (report.offset === 0) request.streams = (request.streams ?? 0) + 1;
-  return request.streams! > 1 ? { ...report, attempt: request.streams } : report;
-}
-
 function receivePart(request: Request, part: unknown): void {
   const { state } = request;
   if (state.is !== "open") return;
@@ -54,8 +48,9 @@ function receivePart(request: Request, part: unknown): void {
   if (request.type === "http") (state.call as Attempt).request = undefined;
   request.isStreamed = true;
   if (request.type === "http") recordPart((state.parts ??= { all: [], bytes: 0 }), part as Batch);
-  if (request.type === "service") part = withAttempt(request, part as Batch);
-  if (!state.isRecalled) request.listener?.outgoing.options.progress?.(part);
+  const handler = state.isRecalled ? undefined : request.listener?.outgoing.options.progress;
+  if (request.type === "service") deliverReport(request, part as Batch, handler);
+  else handler?.(part);
 }
 
 function receive(request: Request, call: Promise<unknown>, value: unknown, isThrown: boolean): void {
