@@ -1,6 +1,7 @@
 // The chunks that a service streams.
 
 import { endOf } from "../runs.js";
+import { Appending as Fixed } from "./chunks-fixed.js";
 import { Appending, Discarding, Forwarding, Relay } from "./chunks.js";
 
 const FIRST = { type: "chunks", attempt: 1, offset: 0, chunks: ["a"] };
@@ -16,8 +17,12 @@ test("a stream that starts over after a resend has the next attempt", async () =
   expect((await streamTwice(Relay)).result).toEqual([1, 2]);
 });
 
-test("a handler that would take the chunks twice stops the run", async () => {
-  expect(endOf(await streamTwice(Appending))).toMatch(/^suspended: E0207 the stream has started over/);
+test("a handler that would take the chunks twice stops the run until it is fixed", async () => {
+  const worker = await streamTwice(Appending);
+  expect(endOf(worker)).toMatch(/^suspended: E0207 the stream has started over/);
+  await worker.resume(Fixed);
+  await worker.advance("5m");
+  expect([endOf(worker), worker.result]).toEqual(["completed", "a"]);
 });
 
 test("a handler that discards the earlier chunks continues", async () => {
