@@ -54,7 +54,7 @@ fn orders_are_found_by_labels() {
     let other = ORDERS.replace("status: order.phase", "phase: order.phase");
     std::fs::write(&path, other).expect("a file");
     run(&["deploy", &path.to_string_lossy(), "--migrate"]).expect_code(0);
-    assert!(found(&["status=paid"]).is_empty());
+    run(&["list", "--where", "status=paid"]).expect_code(1);
     assert_eq!(found(&["phase=paid"]), ["1", "2"]);
     run(&["list", "--where", "paid"]).expect_code(2);
 }
