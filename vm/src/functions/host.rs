@@ -35,6 +35,8 @@ pub(crate) struct RunHost<'a> {
     generator: Cell<Option<[u64; 4]>>,
     /// The number of bytes that `crypto` has taken in this turn.
     secure_position: Cell<u64>,
+    /// Whether the run has received a value that can differ in a retry, such as the time.
+    has_varying_input: Cell<bool>,
     identity: &'a Identity,
     outbox: RefCell<Cow<'a, Option<Address>>>,
     /// For each value on the branch's stack, its handle and the address of its child or sender.
@@ -63,6 +65,7 @@ impl<'a> RunHost<'a> {
             seed,
             generator: Cell::new(None),
             secure_position: Cell::new(0),
+            has_varying_input: Cell::new(false),
             identity,
             outbox: RefCell::new(Cow::Borrowed(&core.outbox)),
             slots: RefCell::new(SmallVec::new()),
@@ -97,6 +100,14 @@ impl<'a> RunHost<'a> {
     /// Drops the addresses of blocks that were left, keeping the first `count`.
     pub(crate) fn truncate_slots(&self, count: usize) {
         self.slots.borrow_mut().truncate(count);
+    }
+
+    pub(crate) fn note_varying_input(&self) {
+        self.has_varying_input.set(true);
+    }
+
+    pub(crate) fn take_varying_input(&self) -> bool {
+        self.has_varying_input.take()
     }
 
     pub(crate) fn parsed_texts(&self) -> Vec<Data> {
@@ -203,6 +214,7 @@ impl<'p> Host<'p> for RunHost<'_> {
             );
             return Err(Trap::fatal(codes::IMPURE, message));
         }
+        self.note_varying_input();
         Ok(self.now_ms as f64)
     }
 
@@ -215,6 +227,7 @@ impl<'p> Host<'p> for RunHost<'_> {
             );
             return Err(Trap::fatal(codes::IMPURE, message));
         }
+        self.note_varying_input();
         let mut state = self.generator.get().unwrap_or_else(|| seeded(&self.seed));
         let bits = next_bits(&mut state);
         self.generator.set(Some(state));
@@ -225,6 +238,7 @@ impl<'p> Host<'p> for RunHost<'_> {
         if self.is_reactive() {
             return self.random_bits().map(drop);
         }
+        self.note_varying_input();
         let mut stream = blake3::Hasher::new_keyed(&self.seed)
             .update(b"troupe crypto 1")
             .finalize_xof();

@@ -17,7 +17,7 @@ use crate::protocol::spans::OpenSpans;
 use crate::protocol::{Identity, KeySalt, Phase, RunCore};
 use crate::tasks::table::Anchors;
 use crate::trees::check::{Inconsistency, RunParts};
-use crate::trees::{Branch, Extension, RequestTracker, Shared, Tree};
+use crate::trees::{Branch, Extension, RequestTracker, SentByBranch, Shared, Tree};
 use crate::worker::Worker;
 use js::data::{Address, Data};
 use js::limits::Limits;
@@ -47,12 +47,15 @@ const WITH_SPANS: u8 = 8;
 /// The salt of the run's keys, followed by a snapshot in one of the formats above.
 const WITH_SALT: u8 = 9;
 
+/// The writes of a tree's open attempts, followed by a snapshot in one of the formats above.
+const WITH_SENT: u8 = 10;
+
 /// The reason why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The snapshot has an unsupported format version.
     #[error(
-        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_SALT}"
+        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_SENT}"
     )]
     Version {
         /// The version found.
@@ -109,6 +112,11 @@ impl Worker {
 
     /// Writes the optional parts that precede the version of the rest.
     fn write_prefixes(&self, out: &mut Output<'_>) {
+        let sent = SentByBranch::of(&self.tree.branches);
+        if !sent.is_empty() {
+            out.push(WITH_SENT);
+            out.serialize(&sent);
+        }
         if let Some(salt) = &self.core.key_salt {
             out.push(WITH_SALT);
             out.serialize(salt);
@@ -194,6 +202,7 @@ impl Worker {
         limits: &Limits,
     ) -> Result<Worker, SnapshotError> {
         let malformed = |error: postcard::Error| SnapshotError::Malformed(error.to_string());
+        let (sent, bytes) = take_sent(bytes).map_err(malformed)?;
         let (salt, bytes) = take_salt(bytes).map_err(malformed)?;
         let ((spans, anchors), bytes) = take_spans(bytes).map_err(malformed)?;
         let Some((version, content)) = bytes.split_first() else {
@@ -235,9 +244,8 @@ impl Worker {
             branch.requests = requests;
         }
         let mismatch = SnapshotError::Mismatch("the extension refers to a missing branch");
-        extension
-            .restore(&mut worker.tree.branches)
-            .ok_or(mismatch)?;
+        let restored = extension.restore(&mut worker.tree.branches);
+        (restored.and(sent.restore(&mut worker.tree.branches))).ok_or(mismatch)?;
         worker.core.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
         let (core, mut ledger) = (&mut worker.core, None);
         if *version == WITH_LEDGER {
@@ -256,6 +264,14 @@ impl Worker {
         }
         check(&worker, program, limits)?;
         Ok(worker)
+    }
+}
+
+/// Splits off what [`WITH_SENT`] puts before a snapshot.
+fn take_sent(bytes: &[u8]) -> postcard::Result<(SentByBranch<'static>, &[u8])> {
+    match bytes {
+        [WITH_SENT, rest @ ..] => postcard::take_from_bytes(rest),
+        _ => Ok((SentByBranch::default(), bytes)),
     }
 }
 

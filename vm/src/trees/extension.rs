@@ -1,10 +1,10 @@
-//! The part of a snapshot that semantics version 4 added. It follows the older parts, whose encoding is frozen.
+//! The parts of a snapshot that semantics versions 4 and 8 added, because the encoding of the older parts is frozen.
 
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Branch, Shared};
+use super::{Branch, SentRequests, Shared};
 use crate::protocol::{SagaRecords, StepKey};
 use js::data::Address;
 
@@ -47,6 +47,36 @@ impl<'a> Extension<'a> {
         for (index, keys) in self.undo_keys.drain(..) {
             for (undo, key) in branches.get_mut(index as usize)?.undos.iter_mut().zip(keys) {
                 undo.key = key;
+            }
+        }
+        Some(())
+    }
+}
+
+/// The writes of each open `attempt`, by the index of its branch.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct SentByBranch<'a>(Vec<(u32, Vec<Cow<'a, SentRequests>>)>);
+
+impl<'a> SentByBranch<'a> {
+    pub(crate) fn of(branches: &'a [Shared<Branch>]) -> SentByBranch<'a> {
+        let trackers = (0..).zip(branches.iter().map(|branch| &branch.requests));
+        let recorded =
+            trackers.filter(|(_, it)| it.sent().any(|sent| *sent != SentRequests::default()));
+        SentByBranch(Vec::from_iter(
+            recorded.map(|(index, it)| (index, it.sent().map(Cow::Borrowed).collect())),
+        ))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Moves the records back into the branches. Returns `None` if one belongs to a missing branch or attempt.
+    pub(crate) fn restore(self, branches: &mut [Shared<Branch>]) -> Option<()> {
+        for (index, records) in self.0 {
+            let mut attempts = branches.get_mut(index as usize)?.requests.sent_mut();
+            for record in records {
+                *attempts.next()? = record.into_owned();
             }
         }
         Some(())

@@ -14,11 +14,12 @@ pub(crate) mod turn;
 pub(crate) use branch::request_tracker::{
     OpenCall, RequestTracker, renewed_key, scope_of, step_id_of,
 };
+pub(crate) use branch::sent_requests::{SentRequests, Write, WriteOutcome};
 pub(crate) use branch::undos::Undo;
 pub(crate) use branch::{
     Branch, CallRequest, PendingCall, Slot, Wait, awaited, item_of, open_states,
 };
-pub(crate) use extension::Extension;
+pub(crate) use extension::{Extension, SentByBranch};
 pub(crate) use shared::Shared;
 pub(crate) use site::Site;
 

@@ -1,6 +1,7 @@
 //! [`Branch`]: a thread of control in a command tree, with its wait and the values of its open blocks.
 
 pub(super) mod request_tracker;
+pub(super) mod sent_requests;
 pub(super) mod undos;
 
 use serde::{Deserialize, Serialize};

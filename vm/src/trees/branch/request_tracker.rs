@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Wait;
+use super::sent_requests::SentRequests;
 use crate::commands::instruction::BlockIndex;
 use crate::protocol::{RequestOptions, StepKey, step_hash};
 use js::data::Address;
@@ -52,6 +53,9 @@ struct AttemptStart {
     steps: Vec<(u64, u32)>,
     /// Whether the attempt has failed before.
     is_retry: bool,
+    /// Snapshots store it in `SentByBranch`.
+    #[serde(skip)]
+    sent: SentRequests,
 }
 
 /// A pending call to a service.
@@ -241,6 +245,7 @@ impl RequestTracker {
             epoch,
             steps,
             is_retry: false,
+            sent: SentRequests::default(),
         });
     }
 
@@ -252,6 +257,7 @@ impl RequestTracker {
         let mut tries = state.tries.iter_mut();
         if let Some(kept) = tries.find(|kept| kept.attempt == attempt) {
             kept.is_retry = true;
+            kept.sent.begin_retry();
             self.epoch = kept.epoch;
             state.steps = kept.steps.clone();
         }
@@ -267,7 +273,21 @@ impl RequestTracker {
     /// Gives all open attempts new epochs after an undo, so that a retry uses new keys.
     pub(crate) fn undo(&mut self) {
         let tries = self.state.iter_mut().flat_map(|state| &mut state.tries);
-        tries.for_each(|kept| kept.epoch = step_hash(b"undone", &[&kept.epoch]));
+        for kept in tries {
+            kept.epoch = step_hash(b"undone", &[&kept.epoch]);
+            kept.sent = SentRequests::default();
+        }
+    }
+
+    /// Iterates over the writes of each open attempt, outermost first.
+    pub(crate) fn sent(&self) -> impl Iterator<Item = &SentRequests> {
+        let tries = self.state.iter().flat_map(|state| &state.tries);
+        tries.map(|kept| &kept.sent)
+    }
+
+    pub(crate) fn sent_mut(&mut self) -> impl Iterator<Item = &mut SentRequests> {
+        let tries = self.state.iter_mut().flat_map(|state| &mut state.tries);
+        tries.map(|kept| &mut kept.sent)
     }
 
     /// Returns whether an open attempt may repeat the current step.
@@ -314,6 +334,7 @@ impl RequestTracker {
                 epoch,
                 steps: Vec::new(),
                 is_retry: false,
+                sent: SentRequests::default(),
             })
         });
         state.tries = tries.collect();

@@ -66,6 +66,10 @@ pub(crate) fn migrate(
     }
     if loses_keys {
         core.sagas.get_or_insert_default().has_lost_keys = true;
+        // The deploy has accepted that the changed requests get new keys.
+        for branch in &mut tree.branches {
+            (branch.requests.sent_mut()).for_each(|sent| sent.forget(|_| true));
+        }
     }
     let (effects, used) = initialise((new, definition), &mut core, &mut tree, &unsettled, context)?;
     Ok(MovedTree {

@@ -242,8 +242,9 @@ fn is_marked_final(error: &ScriptError) -> bool {
     value.and_then(|value| value.property("passing")) == Some(&Data::Boolean(false))
 }
 
-/// Returns false for limit errors, which apply to the whole turn, and for corrupt state.
+/// Returns false for limit errors, which apply to the whole turn, for corrupt state, and for a changed retry, which
+/// `otherwise` would take for a refusal.
 fn can_be_caught(error: &ScriptError) -> bool {
     let is_limit = error.code.starts_with("E04");
-    !is_limit && error.code != codes::CORRUPT_WORKER.code
+    !is_limit && ![codes::CORRUPT_WORKER.code, codes::CHANGED_RETRY.code].contains(&&*error.code)
 }

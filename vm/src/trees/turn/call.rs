@@ -31,6 +31,9 @@ impl Run<'_> {
         let number = self.number_of_call(timeout, retry);
         let terms = self.request_options(&to, &message, explicit, (timeout_ms, retry));
         let terms = self.with_script_retries(terms);
+        if let (Some(terms), None) = (terms, explicit) {
+            self.record_write((&to, &message), terms.key)?;
+        }
         self.send_request(to.clone(), message.clone(), number, terms)?;
         if let Some(terms) = terms {
             self.track_call(number, &to, terms);

@@ -22,6 +22,7 @@ mod pieces;
 mod progress;
 mod react;
 mod renewal;
+mod repeats;
 mod reports;
 mod requests;
 mod retry;
@@ -216,6 +217,9 @@ impl<'a> Run<'a> {
             return Err(ScriptError::ended(self.semantics));
         }
         self.publish_addresses()?;
+        if matches!(input, Input::Reply { .. } | Input::SourceUpdate { .. }) {
+            self.functions.host().note_varying_input();
+        }
         match (self.phase, input) {
             (Phase::New, Input::Start { config, outbox }) => Ok(self.begin(config, outbox)),
             (
@@ -304,6 +308,7 @@ impl<'a> Run<'a> {
 
     /// Runs one instruction of the current branch.
     fn run_one(&mut self) -> Result<Option<End>, ScriptError> {
+        self.record_varying_input();
         self.functions
             .charge_instruction()
             .map_err(|error| self.at_command(error))?;

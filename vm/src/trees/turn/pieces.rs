@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use super::Run;
 use crate::protocol::End;
-use crate::trees::{Branch, Extension, RequestTracker, Shared};
+use crate::trees::{Branch, Extension, RequestTracker, SentByBranch, Shared};
 use js::error::ScriptError;
 
 impl Run<'_> {
@@ -25,6 +25,8 @@ impl Run<'_> {
             }
             let mut extension = Extension::of(&self.next.branches, None);
             extension.restore(&mut branches).expect(CAN_BE_STORED);
+            let sent = SentByBranch::of(&self.next.branches);
+            sent.restore(&mut branches).expect(CAN_BE_STORED);
             self.next.branches = Cow::Owned(branches);
             self.make_current(0)?;
             if !self.select_ready()? {

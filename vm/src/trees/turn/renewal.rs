@@ -30,6 +30,10 @@ impl Run<'_> {
                 .collect();
             let scope = self.scopes(block.base as usize).pop().unwrap_or_default();
             if self.sagas_mut().renewals.renew(&step_ids, scope) {
+                let kept = Vec::from_iter(self.interrupted_keys());
+                self.change_sent(|sent| {
+                    sent.forget(|it| step_ids.contains(&it.step_id) && !kept.contains(&it.key));
+                });
                 return Ok(());
             }
         }
@@ -73,7 +77,7 @@ impl Run<'_> {
     }
 
     /// Returns an id for the top level and for each enclosing `forEach` item among the first `values` stack values.
-    fn scopes(&self, values: usize) -> Vec<Scope> {
+    pub(super) fn scopes(&self, values: usize) -> Vec<Scope> {
         let slots = self
             .chain()
             .into_iter()

@@ -59,6 +59,7 @@ impl<'a> Run<'a> {
         // An error applies to one attempt. Another attempt of the call may still take effect.
         let was_repeated =
             matches!(&self.branch().wait, Wait::Reply { call, .. } if call.attempts > 1);
+        self.settle_write(reply, was_repeated);
         match reply {
             Data::Error(error) if was_repeated || !is_definite(error) => {
                 self.report_unanswered("got no definite reply");
@@ -100,8 +101,13 @@ impl<'a> Run<'a> {
 
     /// Returns whether a request with this key was interrupted, so that it may have taken effect and was not undone.
     pub(super) fn is_in_doubt(&self, key: StepKey) -> bool {
+        self.interrupted_keys().any(|it| it == key)
+    }
+
+    pub(super) fn interrupted_keys(&self) -> impl Iterator<Item = StepKey> {
         self.unresolved()
-            .any(|entry| entry.kind == UnresolvedKind::Interrupted && entry.key == Some(key))
+            .filter(|entry| entry.kind == UnresolvedKind::Interrupted)
+            .filter_map(|entry| entry.key)
     }
 
     pub(super) fn unresolved(&self) -> impl Iterator<Item = &Unresolved> {

@@ -8,7 +8,7 @@ use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex, Retry, T
 use crate::protocol::{
     CallId, Effect, End, Intent, RequestOptions, StepKey, Target, explicit_key, request_of,
 };
-use crate::trees::{OpenCall, Slot, step_id_of};
+use crate::trees::{OpenCall, SentRequests, Slot, step_id_of};
 use js::codes;
 use js::data::{Data, ErrorData};
 use js::error::ScriptError;
@@ -183,6 +183,7 @@ impl Run<'_> {
     pub(super) fn consume_input(&mut self) {
         if let Some(input) = self.input {
             self.branch_mut().requests.start_epoch(input);
+            self.change_sent(SentRequests::forget_outstanding);
         }
     }
 

@@ -5,6 +5,7 @@
 use super::{Flow, Run};
 use crate::commands::instruction::OperandIndex;
 use crate::protocol::{Effect, Intent, Target, is_outbox_of};
+use crate::trees::WriteOutcome;
 use js::codes;
 use js::data::value::Value;
 use js::data::{Address, Data};
@@ -26,6 +27,10 @@ impl<'a> Run<'a> {
         let message = self.with_own_secrets(&to, body, || self.inputs_of(message))?;
         self.count_send()?;
         let key = self.step_key(&to, &message, explicit);
+        if let (Some(key), None) = (key, explicit) {
+            self.record_write((&to, &message), key)?;
+            self.change_sent(|sent| _ = sent.settle(key, WriteOutcome::Performed));
+        }
         // An earlier run may have used the same explicit key.
         let may_repeat = explicit.is_some() || self.branch().requests.repeats();
         let intent = match key {
