@@ -1,6 +1,6 @@
 // A value arrives as it was, or its sender stops.
 
-import { Account, Order } from "./values.ts";
+import { Account, Order, Words } from "./values.ts";
 
 test("a call without a required argument is refused", async () => {
   const account = deployProject().get(Account, "a");
@@ -21,4 +21,11 @@ test("a getter does not show NaN as null", async () => {
   expect(() => account.query("average")).toThrow("NaN");
   await account.remote.deposit(6);
   expect(account.query("average")).toBe(6);
+});
+
+test("words that need a dictionary are refused", async () => {
+  const [english, chinese] = ["It is sunny", "今天天气很好"].map(input => new Words({ input }));
+  await Promise.all([english.advance(0), chinese.advance(0)]);
+  expect(english.result).toEqual(["It", " ", "is", " ", "sunny"]);
+  expect(chinese.error.message).toContain("a text without spaces is not supported");
 });

@@ -19,3 +19,6 @@ export const Order = workflow((order: { cents: number }) => saga(async () => {
   await step("reserve", () => remote(Account, "shop").deposit(1), { undo: () => remote(Account, "shop").deposit(-1) });
   await step("pay", () => remote(Account, "shop").deposit(order.cents));
 }));
+
+export const Words = workflow(async (text: string) =>
+  Array.from(new Intl.Segmenter(undefined, { granularity: "word" }).segment(text), ({ segment }) => segment));

@@ -3,7 +3,7 @@
 import { defineClass } from "./intl.ts";
 import { defineTag } from "./members.ts";
 import { matchLocale, supportedLocales } from "./negotiation.ts";
-import { checkMatcher, choice, requireOptions } from "./options.ts";
+import { checkMatcher, choice, requireOptions, unsupported } from "./options.ts";
 import { canonicalLocales } from "./tags.ts";
 
 const segmentEnds = native("segmentEnds");
@@ -11,6 +11,8 @@ const segmentEnds = native("segmentEnds");
 const GRANULARITIES = ["grapheme", "word", "sentence"] as const;
 type Granularity = (typeof GRANULARITIES)[number];
 const WORD = /[\p{L}\p{Nd}\p{Nl}]|\p{Pc}{2}/u;
+/** Only a dictionary tells whether a word ends between two letters of these scripts. */
+const WITHOUT_SPACES = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Thai}\p{sc=Lao}\p{sc=Khmer}\p{sc=Myanmar}]{2}/u;
 
 interface Segment {
   segment: string;
@@ -92,6 +94,9 @@ class Segmenter {
   segment(text: unknown): Segments {
     const granularity = this.#granularity;
     const input = `${text}`;
+    if (granularity === "word" && WITHOUT_SPACES.test(input)) {
+      throw unsupported("finding the words of a text without spaces", "use a package that has a dictionary, or a service");
+    }
     return new Segments({ input, granularity, ends: segmentEnds(input, granularity) });
   }
 
