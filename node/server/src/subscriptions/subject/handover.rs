@@ -43,6 +43,7 @@ enum Step {
     Complete {
         epoch: ReaderEpoch,
         count: usize,
+        doubt: GapCause,
     },
 }
 
@@ -50,6 +51,8 @@ enum Step {
 pub(super) struct Successor {
     node: NodeId,
     count: usize,
+    /// Why the handover may be inexact. The successor reports it, because a reader whose disk hangs cannot.
+    doubt: GapCause,
 }
 
 /// The initial state of a successor.
@@ -97,7 +100,7 @@ pub(super) async fn prepare(
     inlet: &mut Inlet,
     rest: &mut Vec<BusMessage>,
 ) -> Result<Successor, SubjectError> {
-    let (subject, began_ms) = (source.subject.clone(), source.now_ms());
+    let subject = source.subject.clone();
     let node: NodeId = request(source, Role::Standby, &Offer { subject }).await?;
     let (started, mut digests) = (Instant::now(), Digests::default());
     let propagation = source.timing.propagation();
@@ -112,13 +115,12 @@ pub(super) async fn prepare(
         if let Some(start) = agreement.confirm(start, started.elapsed()) {
             let count = summary.count;
             rest.truncate(start + count);
-            let cause = if digests.has_equal_messages() {
+            let doubt = if digests.has_equal_messages() {
                 GapCause::EqualMessages
             } else {
                 GapCause::Handover
             };
-            source.report(cause, began_ms, 0);
-            return Ok(Successor { node, count });
+            return Ok(Successor { node, count, doubt });
         }
         tokio::time::sleep(COMPARE_EVERY).await;
     }
@@ -152,8 +154,12 @@ impl Successor {
         source: &Source,
         epoch: ReaderEpoch,
     ) -> Result<(), SubjectError> {
-        let count = self.count;
-        let step = Step::Complete { epoch, count };
+        let Successor { count, doubt, .. } = self;
+        let step = Step::Complete {
+            epoch,
+            count,
+            doubt,
+        };
         request::<Summary>(source, Role::Successor(self.node), &step)
             .await
             .map(drop)
@@ -171,6 +177,7 @@ pub(super) async fn follow<'a>(
     let role = Role::Successor(source.local());
     let mut steps = source.listen(role, SubscribeOptions::default()).await?;
     let (mut inlet, watch) = Inlet::open(source).await?;
+    let subscribed_ms = source.now_ms();
     respond(source, offer, &source.local()).await?;
     let (mut messages, mut digests) = (Vec::new(), Digests::default());
     loop {
@@ -179,8 +186,12 @@ pub(super) async fn follow<'a>(
         let step = next.ok_or(BusError::Closed)?;
         inlet.take_ready(&mut messages, usize::MAX);
         digests.follow(&messages);
-        let (epoch, count) = match decode(&step)? {
-            Step::Complete { epoch, count } => (epoch, count),
+        let (epoch, count, doubt) = match decode(&step)? {
+            Step::Complete {
+                epoch,
+                count,
+                doubt,
+            } => (epoch, count, doubt),
             Step::Compare => {
                 respond(source, &step, &digests.summary()).await?;
                 continue;
@@ -197,6 +208,7 @@ pub(super) async fn follow<'a>(
         respond(source, &step, &digests.summary()).await?;
         messages.drain(..count.min(messages.len()));
         let since_ms = inlet.since_ms();
+        source.report(doubt, subscribed_ms, 0);
         return Ok(Succession {
             predecessor: epoch,
             pings,
