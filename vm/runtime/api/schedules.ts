@@ -377,6 +377,8 @@ export function watchCall(tick: Tick, result: unknown): void {
 function requireDueParameter(method: string, args: unknown[]): void {
   const count = args.length > 0 ? scheduler("parameterCount", method) : undefined;
   if (!count || count > args.length) return;
+  // A stored actor whose method already gets such calls must be able to set its next schedule.
+  if (Object.values(existing() ?? {}).some(own => own?.method === method && own.args.length === args.length)) return;
   misuse("E0207", `a schedule passes the due time before its \`args\`, so \`${method}\` needs a parameter for it and for each of them, as in \`${method}(due, …)\``);
 }
 
