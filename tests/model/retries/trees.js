@@ -10,7 +10,7 @@ export const Random = retried(config => sequence(() => [call(Bank, computed(conf
 
 export const OneWay = retried(config => sequence(() => [send(Bank, computed(config, () => ({ at: Date.now() }))), ship()]));
 
-export const InState = retried(config => withState(() => Date.now(), at => sequence(() => [delay("1s"), call(Bank, at), ship()])));
+export const InState = retried(() => withState(() => Date.now(), at => sequence(() => [delay("1s"), call(Bank, at), ship()])));
 
 export const InBranch = retried(config => parallel(() => [call(Bank, computed(config, () => Math.random())), ship()]));
 
@@ -33,7 +33,7 @@ export const Undone = retried(config => saga(() => sequence(() => [
 
 const NUMBERS = Array.from({ length: 40 }, (_, index) => index);
 
-export const Batch = retried(config => withState(() => Date.now(), () =>
+export const Batch = retried(() => withState(() => Date.now(), () =>
   sequence(() => [forEach(NUMBERS, number => call(Bank, number)), ship()])));
 
 export const EachRetried = act(() => forEach([1, 2], number =>
