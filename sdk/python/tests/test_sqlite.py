@@ -87,18 +87,26 @@ def test_a_result_is_kept_for_its_retention_and_a_day_past_the_deadline(engine, 
         troupe.transaction(engine, insert, retention=retention)
     age(engine, kept_days * 24 - 1)
     assert deliver(engine) == 1
-    age(engine, 2)
+    for hours in (2, 89 * 24):
+        age(engine, hours)
+        with pytest.raises(troupe.TroupeError, match="the result has expired"):
+            deliver(engine)
+    age(engine, 24)
     assert deliver(engine) == 2
 
 
-def test_expired_results_are_deleted(engine):
-    deliver(engine, "kept")
-    deliver(engine, "expired", retention="3d")
+def test_expired_results_are_removed_and_later_their_keys(engine):
+    deliver(engine, "kept", retention="100d")
+    deliver(engine, "old", retention="3d")
     age(engine, 4 * 24)
+    deliver(engine, "kept")
+    with engine.connect() as connection:
+        assert connection.scalars(text("SELECT result FROM troupe_transactions ORDER BY key")).all() == ["1", "expired"]
+    age(engine, 90 * 24)
     assert deliver(engine, "kept") == count(engine, "troupe_transactions") == 1
 
 
-def test_an_expired_result_is_ignored_behind_a_backlog(engine):
+def test_an_expired_key_is_ignored_behind_a_backlog(engine):
     for key in "abcdefghijkl":
         deliver(engine, key)
     with engine.begin() as connection:

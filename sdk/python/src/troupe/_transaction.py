@@ -23,7 +23,7 @@ from typing import Any, Literal, get_args
 
 from troupe._context import context
 from troupe._encoding import encode
-from troupe._errors import FinalError, InvalidValue
+from troupe._errors import FinalError, InvalidValue, TroupeError
 from troupe._values import Duration, decode, milliseconds
 
 logger = logging.getLogger("troupe.host")
@@ -46,15 +46,27 @@ _PREPARE = f"""DO $$ BEGIN
   END IF;
 END $$"""
 _IN_TRANSACTION = "current_setting('troupe.settings', true) <> ''"
+_DAY_MS = 86_400_000
 # By default a step resends a key for 23 hours, and a node repeats a one-way request for a day.
-_RESEND_WINDOW_MS = 86_400_000
-# One in a hundred transactions deletes ten times the rows that they have added.
+_RESEND_WINDOW_MS = _DAY_MS
+# Replaces an expired result, so that a late duplicate is still recognised. It is not JSON, so no result equals it.
+_EXPIRED = "expired"
+# With the default retention, a key is thus gone before the 100 days after which Troupe may use it for new work.
+_KEY_EXTENSION_DAYS = 90
+_KEY_EXTENSION = f"interval '{_KEY_EXTENSION_DAYS} days'"
+# The `expires_at` of a row is that of its result, and afterwards that of its key.
+_IS_KEY_EXPIRED = f"""transactions.expires_at
+    + CASE transactions.result WHEN '{_EXPIRED}' THEN interval '0' ELSE {_KEY_EXTENSION} END < now()"""
+# One in a hundred transactions prunes ten times the rows that they have added.
 _PRUNE_ONE_IN = 100
+_IS_DUE = """(expires_at < now()) IS TRUE AND ctid = ANY (ARRAY(
+    SELECT ctid FROM troupe.transactions WHERE expires_at < now()
+    ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED))"""
 _PRUNE = (
     "SET TRANSACTION ISOLATION LEVEL read committed",
-    """DELETE FROM troupe.transactions WHERE (expires_at < now()) IS TRUE AND ctid = ANY (ARRAY(
-      SELECT ctid FROM troupe.transactions WHERE expires_at < now()
-      ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED))""",
+    f"""UPDATE troupe.transactions SET result = '{_EXPIRED}', expires_at = expires_at + {_KEY_EXTENSION}
+        WHERE result IS DISTINCT FROM '{_EXPIRED}' AND {_IS_DUE}""",
+    f"DELETE FROM troupe.transactions WHERE result = '{_EXPIRED}' AND {_IS_DUE}",
 )
 _LATE = "the transaction has ended; await every statement in its function"
 _AUTOCOMMIT = "the database connection is not in a transaction; turn AUTOCOMMIT off"
@@ -73,8 +85,8 @@ def transaction(
 
     Returns the result as JSON in both cases. `database` is a `ConnectionPool` of psycopg, or an `Engine` or a
     `sessionmaker` of SQLAlchemy. `name` distinguishes several transactions of one handler. The result is kept for
-    `retention`, and at least until a day after the request's deadline. If the step sets `keyLifetime`, `retention`
-    must exceed it by a day. `isolation_level` defaults to that of the connection.
+    `retention`, and at least until a day after the request's deadline. For another 90 days, a duplicate gets an
+    error instead of writing again. `isolation_level` defaults to that of the connection.
     """
     if inspect.iscoroutinefunction(work):
         raise TypeError("an `async def` function needs `await troupe.async_transaction(…)`")
@@ -119,7 +131,7 @@ async def async_transaction(
 def _once(database: Any, handle: Any, record: _Record, work: Callable[[Any], object]) -> Any:
     if not _is_pool(database) and _is_sqlite(handle):
         row = _claim_in_sqlite(handle, record)
-        return _save_in_sqlite(handle, record, work(handle)) if row is None else _stored(row)
+        return _save_in_sqlite(handle, record, work(handle)) if row is None else record.stored(row)
     for text in record.prepare:
         _execute(database, handle, text)
     for claim in record.claims:
@@ -128,14 +140,14 @@ def _once(database: Any, handle: Any, record: _Record, work: Callable[[Any], obj
             _execute(database, handle, record.save)
             return result
         if (row := _first_row(database, handle, record.read)) is not None:
-            return _stored(row)
+            return record.stored(row)
     raise RuntimeError(_AUTOCOMMIT)
 
 
 async def _once_async(database: Any, handle: Any, record: _Record, work: Callable[[Any], Awaitable[object]]) -> Any:
     if not _is_pool(database) and await handle.run_sync(_is_sqlite):
         if (row := await handle.run_sync(_claim_in_sqlite, record)) is not None:
-            return _stored(row)
+            return record.stored(row)
         return await handle.run_sync(_save_in_sqlite, record, await work(handle))
     for text in record.prepare:
         await _execute(database, handle, text)
@@ -145,7 +157,7 @@ async def _once_async(database: Any, handle: Any, record: _Record, work: Callabl
             await _execute(database, handle, record.save)
             return result
         if (row := await _first_row_async(database, handle, record.read)) is not None:
-            return _stored(row)
+            return record.stored(row)
     raise RuntimeError(_AUTOCOMMIT)
 
 
@@ -174,13 +186,13 @@ class _Record:
         self._key = _literal(self.key.encode())
         isolation = [f"SET TRANSACTION ISOLATION LEVEL {isolation_level}"] if isolation_level else []
         self.prepare = [*isolation, _PREPARE]
-        renew = "DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE transactions.expires_at < now()"
+        renew = f"DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE {_IS_KEY_EXPIRED}"
         # Both wait for a concurrent delivery to commit or roll back.
         self.claims = [self._upsert(f"{self._key}, NULL", f"{action} RETURNING 1") for action in ("DO NOTHING", renew)]
         staged = "current_setting('troupe.key'), current_setting('troupe.result')"
         self.save = _with_initial_settings(self._upsert(staged, "DO UPDATE SET result = excluded.result"))
-        self.read = f"""SELECT result FROM troupe.transactions
-            WHERE key = (SELECT {self._key} COLLATE "default") AND (expires_at < now()) IS FALSE"""
+        self.read = f"""SELECT CASE WHEN expires_at < now() THEN '{_EXPIRED}' ELSE result END FROM troupe.transactions
+            WHERE key = (SELECT {self._key} COLLATE "default") AND NOT {_IS_KEY_EXPIRED}"""
         # The query for the status of the transaction, once that has saved a result in PostgreSQL.
         self.confirmation: str | None = None
 
@@ -210,6 +222,16 @@ class _Record:
         self.confirmation = f"SELECT txid_status({row[0]})"
         return decode(self._result)
 
+    def stored(self, row: Any) -> Any:
+        if (result := row[0]) is None:
+            raise FinalError(_ENDED_EARLY, status=422)
+        if result == _EXPIRED:
+            # A final error would count as a refusal, and the caller would assume that nothing was written.
+            problem = "this request has committed its transaction before, but the result has expired"
+            advice = f"answer the call with `troupe calls answer`, or delete the row with the key {self.key}"
+            raise TroupeError(f"{problem}; {advice} to write again", code="E-result-expired")
+        return decode(result.encode())
+
 
 def _with_initial_settings(statement: str) -> str:
     """Runs a statement with the role and the search path that the transaction began with."""
@@ -225,12 +247,6 @@ def _with_initial_settings(statement: str) -> str:
         {statement};
         {apply("own")};
     END $$"""
-
-
-def _stored(row: Any) -> Any:
-    if (result := row[0]) is None:
-        raise FinalError(_ENDED_EARLY, status=422)
-    return decode(result.encode())
 
 
 def _require_commit(row: Any) -> None:
@@ -300,9 +316,12 @@ def _claim_in_sqlite(handle: Any, record: _Record) -> Any:
         (key text PRIMARY KEY, result text, expires_at_ms integer NOT NULL)""")
     execute("CREATE INDEX IF NOT EXISTS troupe_transactions_expires_at_ms ON troupe_transactions (expires_at_ms)")
     # The first write takes the database's lock, so it waits for a concurrent delivery to commit or roll back.
-    expired = "SELECT key FROM troupe_transactions WHERE expires_at_ms < ? LIMIT 10"
-    execute(f"DELETE FROM troupe_transactions WHERE key IN ({expired})", (now_ms,))
-    execute("DELETE FROM troupe_transactions WHERE key = ? AND expires_at_ms < ?", (record.key, now_ms))
+    due = """expires_at_ms < :now AND key IN (SELECT :key
+        UNION ALL SELECT * FROM (SELECT key FROM troupe_transactions WHERE expires_at_ms < :now LIMIT 10))"""
+    expire = f"result = '{_EXPIRED}', expires_at_ms = expires_at_ms + {_KEY_EXTENSION_DAYS * _DAY_MS}"
+    parameters = {"now": now_ms, "key": record.key}
+    execute(f"UPDATE troupe_transactions SET {expire} WHERE result IS NOT '{_EXPIRED}' AND {due}", parameters)
+    execute(f"DELETE FROM troupe_transactions WHERE result = '{_EXPIRED}' AND {due}", parameters)
     if not connection.connection.driver_connection.in_transaction:
         raise RuntimeError(_AUTOCOMMIT)
     row = execute("SELECT result FROM troupe_transactions WHERE key = ?", (record.key,)).first()

@@ -15,7 +15,7 @@ export interface TransactionOptions {
   name?: string;
   /**
    * How long the result is kept, by default 7 days. It is kept at least until a day after the request's
-   * deadline. If the step sets `keyLifetime`, this must exceed it by a day.
+   * deadline. For another 90 days, a duplicate gets an error instead of writing again.
    */
   retentionMs?: number;
   /** Default: that of the connection. After a serialization failure, the request is retried. */
@@ -69,6 +69,13 @@ const DAY_MS = 86_400_000;
 const RETENTION_MS = 7 * DAY_MS;
 // By default a step resends a key for 23 hours, and a node repeats a one-way request for a day.
 const RESEND_WINDOW_MS = DAY_MS;
+/** Replaces an expired result, so that a late duplicate is still recognised. It is not JSON, so no result equals it. */
+const EXPIRED = "expired";
+// With the default retention, a key is thus gone before the 100 days after which Troupe may use it for new work.
+const KEY_EXTENSION = "interval '90 days'";
+// The `expires_at` of a row is that of its result, and afterwards that of its key.
+const IS_KEY_EXPIRED = `transactions.expires_at
+  + CASE transactions.result WHEN '${EXPIRED}' THEN interval '0' ELSE ${KEY_EXTENSION} END < now()`;
 
 // These decide who runs a statement, and what its names mean. Setting the first resets the second.
 const SETTINGS = ["session_authorization", "role", "search_path"];
@@ -90,12 +97,18 @@ const PREPARE = `DO $$ BEGIN
 END $$`;
 const IN_TRANSACTION = "current_setting('troupe.settings', true) <> ''";
 
-// One in a hundred transactions deletes ten times the rows that they have added.
+// One in a hundred transactions prunes ten times the rows that they have added.
 const PRUNE_PROBABILITY = 0.01;
 // The order and the array keep the planner from scanning the table. Partitions can repeat a ctid, hence both conditions.
-// Here and in `read`, IS keeps a condition from selecting the index of `expires_at` when statistics are stale.
-const PRUNE = `DELETE FROM troupe.transactions WHERE (expires_at < now()) IS TRUE AND ctid = ANY (ARRAY(
+// IS keeps a condition from selecting the index of `expires_at` when statistics are stale.
+const IS_DUE = `(expires_at < now()) IS TRUE AND ctid = ANY (ARRAY(
   SELECT ctid FROM troupe.transactions WHERE expires_at < now() ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED))`;
+const PRUNE = [
+  "SET TRANSACTION ISOLATION LEVEL read committed",
+  `UPDATE troupe.transactions SET result = '${EXPIRED}', expires_at = expires_at + ${KEY_EXTENSION}
+    WHERE result IS DISTINCT FROM '${EXPIRED}' AND ${IS_DUE}`,
+  `DELETE FROM troupe.transactions WHERE result = '${EXPIRED}' AND ${IS_DUE}`,
+];
 
 /** The names that each running handler has used. */
 const usedNames = new WeakMap<Context, Set<string>>();
@@ -134,6 +147,7 @@ export async function transaction(
   try {
     const outcome = await withDriver(database, driver => commit(driver, statements, run));
     if (!outcome) throw unsupported(database);
+    if (outcome.result === EXPIRED) throw expired(key);
     if (outcome.transactionId && Math.random() < PRUNE_PROBABILITY) await prune(database);
     return JSON.parse(outcome.result);
   } catch (error) {
@@ -180,13 +194,14 @@ function statementsFor(key: string, retentionMs: number, isolationLevel: string 
   const claim = (action: string): string => `${upsert(`${literal(key)}, NULL`, action)} RETURNING 'claimed'`;
   return {
     prepare: isolationLevel ? [`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}`, PREPARE] : [PREPARE],
-    // Both wait for a concurrent delivery to end. Only the second, which replaces an expired result, locks a stored row.
+    // Both wait for a concurrent delivery to end. Only the second, which replaces an expired key, locks a stored row.
     claims: [
       claim("DO NOTHING"),
-      claim("DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE transactions.expires_at < now()"),
+      claim(`DO UPDATE SET result = NULL, expires_at = excluded.expires_at WHERE ${IS_KEY_EXPIRED}`),
     ],
     // The literal has the collation "C", which rules out the index. The subquery yields to the column's collation.
-    read: `SELECT result FROM troupe.transactions WHERE key = (SELECT ${literal(key)} COLLATE "default") AND (expires_at < now()) IS FALSE`,
+    read: `SELECT CASE WHEN expires_at < now() THEN '${EXPIRED}' ELSE result END FROM troupe.transactions
+      WHERE key = (SELECT ${literal(key)} COLLATE "default") AND NOT ${IS_KEY_EXPIRED}`,
     // A block has no parameters, and with literals each one would be a new entry in pg_stat_statements.
     stage: result => `SELECT CAST(txid_current() AS text), set_config('troupe.key', ${literal(key)}, true) IS NULL,
       set_config('troupe.result', ${literal(result)}, true) IS NULL WHERE ${IN_TRANSACTION}`,
@@ -245,9 +260,14 @@ async function once(query: Query, statements: Statements, work: () => Promise<st
 /** Has its own transaction, so that its locks and failures do not affect the handler's. */
 async function prune(database: unknown): Promise<void> {
   await withDriver(database, driver => driver.begin(async query => {
-    await query("SET TRANSACTION ISOLATION LEVEL read committed");
-    await query(PRUNE);
+    for (const statement of PRUNE) await query(statement);
   })).catch(error => warnOnce(`\`transaction\` cannot delete expired results: ${messageOf(error)}`));
+}
+
+/** A final error would count as a refusal, and the caller would assume that nothing was written. */
+function expired(key: string): TroupeError {
+  const advice = `answer the call with \`troupe calls answer\`, or delete the row with the key ${key} to write again`;
+  return new TroupeError("E-result-expired", `this request has committed its transaction before, but the result has expired; ${advice}`);
 }
 
 function endedEarly(): never {

@@ -27,9 +27,9 @@ after(close);
 for (const [library, transact] of Object.entries(libraries)) describe(library, () => {
   const run = (key: string, work = insert, options?: TransactionOptions) => deliver(key, () => transact(work, options));
 
-  test("concurrent duplicates write once, and once more after the result has expired", async () => {
+  test("concurrent duplicates write once, and once more after their key has expired", async () => {
     assert.deepEqual(await Promise.all([run("a"), run("a"), run("a")]), [1, 1, 1]);
-    await pool.query("UPDATE troupe.transactions SET expires_at = now()");
+    await pool.query("UPDATE troupe.transactions SET expires_at = now() - interval '91 days'");
     assert.deepEqual(await Promise.all([run("a"), run("a"), run("a")]), [2, 2, 2]);
     assert.equal(await count("orders"), 2);
   });
@@ -84,9 +84,24 @@ for (const [library, transact] of Object.entries(libraries)) describe(library, (
     await Promise.all([..."abcdefgh"].map(key => run(key, insert, { isolationLevel: "serializable" })));
   });
 
-  test("expired results are deleted", async () => {
+  test("a duplicate whose result has expired writes nothing, before and after pruning", async () => {
+    const age = (days: number) => pool.query(`UPDATE troupe.transactions SET expires_at = expires_at - interval '${days} days'`);
+    await run("a");
+    await age(8);
+    await assert.rejects(run("a"), { name: "TroupeError", code: "E-result-expired" });
+    prunes = true;
+    await run("b");
+    assert.deepEqual((await pool.query("SELECT result FROM troupe.transactions ORDER BY key")).rows, [{ result: "expired" }, { result: "2" }]);
+    await age(88);
+    await run("c");
+    await assert.rejects(run("a"), { code: "E-result-expired" });
+    await age(2);
+    assert.equal(await run("a"), 4);
+  });
+
+  test("expired keys are deleted", async () => {
     await run("kept");
-    await pool.query("INSERT INTO troupe.transactions SELECT n, '1', now() FROM generate_series(1, 1001) n");
+    await pool.query("INSERT INTO troupe.transactions SELECT n, 'expired', now() FROM generate_series(1, 1001) n");
     prunes = true;
     await run("a");
     assert.equal(await count("troupe.transactions"), 3);
@@ -105,7 +120,7 @@ for (const collation of ["default", "C"]) test(`a released table with the collat
   explained.on("connect", client => client.on("notice", notice => (plans += notice.message)));
   const run = (key: string) => deliver(key, () => transaction(explained, async () => "new"));
   prunes = true;
-  assert.deepEqual([await run("7"), await run("10001"), await run("unknown")], [7, "new", "new"]);
+  assert.deepEqual([await run("7"), await run("19001"), await run("unknown")], [7, "new", "new"]);
   assert.match(plans, /Index Cond: \(key =/);
   assert.doesNotMatch(plans, /Seq Scan/);
 });
@@ -193,7 +208,7 @@ for (const { retentionDays, deadlineDays, keptDays } of [
   await age(keptDays * 24 - 1);
   assert.equal(await run(), 1);
   await age(2);
-  assert.equal(await run(), 2);
+  await assert.rejects(run(), { code: "E-result-expired" });
 });
 
 test("a wrong option is refused before anything is written", async () => {

@@ -39,11 +39,27 @@ class Library:
         with FakeContext(key=key):
             return await self.transact(lambda handle: self.scalar(handle, statement), **options)
 
-    async def test_duplicates_write_once_until_the_result_expires(self):
+    async def test_duplicates_write_once_until_their_key_expires(self):
         for order in (1, 2):
             self.assertEqual(await asyncio.gather(*(self.deliver("a") for _ in range(3))), [order] * 3)
-            self.admin.execute("UPDATE troupe.transactions SET expires_at = now()")
+            self.admin.execute("UPDATE troupe.transactions SET expires_at = now() - interval '91 days'")
         self.assertEqual(self.count("orders"), 2)
+
+    def age(self, hours):
+        self.admin.execute(f"UPDATE troupe.transactions SET expires_at = expires_at - interval '{hours} hours'")
+
+    async def test_pruning_removes_a_result_and_later_its_key(self):
+        await self.deliver("a")
+        with mock.patch("secrets.randbelow", return_value=0):
+            for days, key in ((8, "b"), (88, "c")):
+                self.age(days * 24)
+                await self.deliver(key)
+                with self.assertRaisesRegex(troupe.TroupeError, "the result has expired"):
+                    await self.deliver("a")
+            self.age(2 * 24)
+            await self.deliver("d")
+        results = self.admin.execute("SELECT result FROM troupe.transactions ORDER BY key").fetchall()
+        self.assertEqual(results, [("expired",), ("3",), ("4",)])
 
     async def test_the_isolation_level_applies_to_one_transaction(self):
         show = "SHOW transaction_isolation"
@@ -61,9 +77,11 @@ class Library:
     async def test_a_result_is_kept_until_a_day_after_the_deadline(self):
         with FakeContext(key="a", deadline=time.time() + 30 * 86_400):
             await self.transact(lambda handle: self.scalar(handle, INSERT))
-        for hours, order in ((31 * 24 - 1, 1), (2, 2)):
-            self.admin.execute(f"UPDATE troupe.transactions SET expires_at = expires_at - interval '{hours} hours'")
-            self.assertEqual(await self.deliver("a"), order)
+        self.age(31 * 24 - 1)
+        self.assertEqual(await self.deliver("a"), 1)
+        self.age(2)
+        with self.assertRaisesRegex(troupe.TroupeError, "the result has expired"):
+            await self.deliver("a")
 
     async def test_a_duplicate_gets_the_same_result(self):
         self.assertEqual([await self.deliver("a", "SELECT 123"), await self.deliver("a")], [123, 123])
@@ -87,9 +105,9 @@ class Library:
         with self.assertRaisesRegex(Exception, "has ended|is closed|Autobegin is disabled"):
             await self.scalar(handles[0], INSERT)
 
-    async def test_expired_results_are_deleted(self):
+    async def test_expired_keys_are_deleted(self):
         await self.deliver("kept")
-        self.admin.execute("INSERT INTO troupe.transactions SELECT n, '1', now() FROM generate_series(1, 1001) n")
+        self.admin.execute("INSERT INTO troupe.transactions SELECT n, 'expired', now() FROM generate_series(1, 1001) n")
         with mock.patch("secrets.randbelow", return_value=0):
             await self.deliver("a")
         self.assertEqual(self.count("troupe.transactions"), 3)
@@ -124,7 +142,7 @@ class Psycopg(Library, unittest.IsolatedAsyncioTestCase):
             connection.commit()
 
         await self.deliver("stored")
-        self.admin.execute("INSERT INTO troupe.transactions SELECT n, '1', now() FROM generate_series(1, 20000) n")
+        self.admin.execute("INSERT INTO troupe.transactions SELECT n, 'expired', now() FROM generate_series(1, 20000) n")
         self.admin.execute("ANALYZE troupe.transactions")
         pool = ConnectionPool(URL, open=True, min_size=1, configure=explain)
         with pool, mock.patch("secrets.randbelow", return_value=0):
