@@ -38,6 +38,26 @@ def test_retries_keep_their_key_across_nodes(connect, mock, dead_url):
     assert second.requests[-1].headers["Idempotency-Key"] not in keys
 
 
+@pytest.fixture
+def then_sleep(monkeypatch):
+    """Returns a function that makes the machine sleep for some hours during a response."""
+    real_time, slept = time.time, []
+    monkeypatch.setattr(time, "time", lambda: real_time() + 3600 * sum(slept))
+    return lambda hours, response: lambda request: slept.append(hours) or response
+
+
+def test_a_write_in_doubt_is_not_repeated_once_its_key_may_be_forgotten(connect, mock, then_sleep):
+    node = mock(then_sleep(22, DROP), then_sleep(2, DROP), ACCEPTED)
+    with pytest.raises(troupe.OutcomeUnknown, match="too old") as caught:
+        connect(node.url).worker("W", "k").send(1)
+    assert (len(node.requests), caught.value.idempotency_key) == (2, None)
+
+
+def test_a_write_that_was_turned_away_is_repeated_after_any_time(connect, mock, then_sleep):
+    node = mock(then_sleep(48, problem(429, "E-busy")), ACCEPTED)
+    assert connect(node.url).worker("W", "k").send(1)["message"] == "m1"
+
+
 def test_a_write_goes_to_another_node_if_a_disk_is_full(connect, mock):
     nodes = [mock(problem(507, "E-disk-full")).url, mock(ACCEPTED).url]
     assert connect(nodes).worker("W", "k").send(1)["message"] == "m1"

@@ -8,6 +8,14 @@ export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediat
 export const now: () => number = performance.now.bind(performance);
 
 const delay = promises.setTimeout;
+const wallNow = Date.now;
+
+/** Returns a function that measures the milliseconds since this call, including those in which the machine has slept. */
+export function stopwatch(): () => number {
+  const wallMs = wallNow();
+  const monotonicMs = now();
+  return () => Math.max(wallNow() - wallMs, now() - monotonicMs);
+}
 
 /** Resolves after a delay, or as soon as the signal aborts. */
 export function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {

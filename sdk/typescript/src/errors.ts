@@ -87,7 +87,10 @@ export class NotDelivered extends TroupeError {
 /** A write may have been applied. Repeat it with `idempotencyKey` to apply it at most once and get its result. */
 export class OutcomeUnknown extends TroupeError {
   override name = "OutcomeUnknown";
-  /** Absent for `answer` and `fail`, which can be repeated without a key, and for `resume`, which has none. */
+  /**
+   * Absent for `answer` and `fail`, which can be repeated without a key, for `resume`, which has none, and if the
+   * cluster may have forgotten it.
+   */
   readonly idempotencyKey: string | undefined;
 
   constructor(request: string, idempotencyKey: string | undefined, cause: unknown) {

@@ -35,6 +35,8 @@ _RESPONSE_SECONDS = 15.0
 _WARNING_SECONDS = 2.0
 # A long poll that fails sooner than this was rejected, not cut.
 _CUT_SECONDS = 0.2
+# A node remembers an idempotency key for a day.
+_RESEND_SECONDS = 23 * 3600
 RETRYABLE = {408, 429, 502, 503, 504, 507, 520, 521, 522, 523, 524}
 # The node holds a wait for a message this long; the other waits are shorter, to notice a hung node sooner.
 MESSAGE_WAIT_SECONDS = 60.0
@@ -108,6 +110,7 @@ class Exchange:
         self._is_stream = request.headers.get("Accept") == "text/event-stream"
         self._errors: dict[str, TroupeError] = {}
         self._may_be_applied = False
+        self._began_wall, self._began_monotonic = time.time(), time.monotonic()
         self._retry_after = 0.0
         self._is_polling = request.wait > 0 and "wait" in request.query
         self._was_cut = False
@@ -127,12 +130,21 @@ class Exchange:
                 unknown.status = error.status
                 if self._request.once:
                     unknown.hint = "check with describe() whether it was applied before you repeat it"
+                if self._is_too_old():
+                    unknown.hint, unknown.idempotency_key = "check the instance before you repeat it", None
                 raise unknown from error
             raise
+
+    def _is_too_old(self) -> bool:
+        # The monotonic clock stops while the machine sleeps, and the other one can be set back.
+        age = max(time.time() - self._began_wall, time.monotonic() - self._began_monotonic)
+        return "Idempotency-Key" in self._request.headers and age >= _RESEND_SECONDS
 
     def _retry(self) -> Operation[Response]:
         failures, warn = 0, math.inf
         while True:
+            if self._may_be_applied and self._is_too_old():
+                raise Unavailable("it is too old to be repeated safely", code="E-unavailable")
             url, started = self._leader or self._cluster.url, time.monotonic()
             result = yield self._attempt(url)
             now = time.monotonic()

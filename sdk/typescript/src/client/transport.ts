@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage } from "node:http";
-import { now, pause } from "../clock.js";
+import { now, pause, stopwatch } from "../clock.js";
 import { backoffMs, type Cluster } from "../cluster.js";
 import { OutcomeUnknown, TroupeError, connectionError, parseProblem, responseError } from "../errors.js";
 import { traceHeaders } from "../tracing.js";
@@ -12,6 +12,8 @@ import { WaitLimit } from "./wait-limit.js";
 
 /** How long a node may take to respond, in addition to the time for which the request asks it to wait. */
 const RESPONSE_MS = 15_000;
+/** A node remembers an idempotency key for a day. */
+const RESEND_MS = 23 * 3_600_000;
 const REQUEST_ID = "troupe-request-id";
 /** Asks a node that makes no progress to refuse the request, because the client has another one to try. */
 const FAILOVER = { "troupe-failover": "true" };
@@ -133,6 +135,8 @@ export class Transport {
     if (request.body !== undefined) headers["content-type"] = "application/json";
     const first = this.#preferred;
     let maybeApplied = false;
+    const ageMs = stopwatch();
+    const isTooOld = (): boolean => request.idempotencyKey !== undefined && ageMs() >= RESEND_MS;
     let deadline: number | undefined;
     let round: Failure[] = [];
     let isProbe = false;
@@ -142,6 +146,7 @@ export class Transport {
     try {
       for (;;) {
         this.#throwIfStopped(request);
+        if (maybeApplied && isTooOld()) throw new Error("it is too old to be repeated safely; check the instance first");
         const index = (first + count) % urls.length;
         const started = now();
         const wasProbe: boolean = isProbe;
@@ -192,7 +197,7 @@ export class Transport {
       }
     } catch (error) {
       if (!maybeApplied) throw error;
-      throw new OutcomeUnknown(`${request.method} ${request.route}`, request.idempotencyKey, error);
+      throw new OutcomeUnknown(`${request.method} ${request.route}`, isTooOld() ? undefined : request.idempotencyKey, error);
     }
   }
 
