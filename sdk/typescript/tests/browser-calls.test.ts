@@ -1,6 +1,7 @@
 // The browser client's calls: their order, their repetition, and what is known about a failed one.
 
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { FakePage, outcome, record } from "./fake-page.js";
 
@@ -25,6 +26,22 @@ test("calls wait while offline, and the unanswered ones are repeated in order wi
   assert.deepEqual([frames.slice(0, 2), frames[2].args], [[a, c], ["d"]]);
   page.socket.emit(...frames.map(({ id }) => ({ type: "result", id })));
   assert.deepEqual([await Promise.all(results), page.live.status.get().pendingCalls], [[null, 2, null, null], 0]);
+});
+
+test("the browser asks before it closes a page whose calls have yet to be sent", async t => {
+  const page = new FakePage(t);
+  const asks = (): boolean => !page.events.dispatchEvent(new Event("beforeunload", { cancelable: true }));
+  assert.equal(asks(), false);
+  const result = page.live.actor("Board", 1).remote.add("a");
+  assert.equal(asks(), true);
+  await page.accept();
+  assert.equal(asks(), false);
+  page.socket.drop();
+  assert.equal(asks(), true);
+  const [{ id }] = await page.accept();
+  page.socket.emit({ type: "result", id });
+  await result;
+  assert.deepEqual(getEventListeners(page.events, "beforeunload"), []);
 });
 
 test("at most 200 calls are unanswered, including aborted ones", async t => {

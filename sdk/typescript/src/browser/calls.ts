@@ -4,6 +4,7 @@ import type { Connection } from "./connection.js";
 import { LiveError, SIGNED_OUT, messageOf } from "./errors.js";
 import { errorOf, type Address, type AnswerFrame } from "./frames.js";
 import type { Identity } from "./identity.js";
+import { page } from "./socket.js";
 import { stopwatch } from "./time.js";
 
 /** A node refuses more than 256. */
@@ -74,6 +75,8 @@ export class Calls {
         wasSentEarlier: false,
       };
       signal?.addEventListener("abort", abort);
+      // Some browsers keep a page with this listener out of their history cache, so it exists only while calls do.
+      if (this.#pending.size === 0) page.addEventListener?.("beforeunload", this.#askBeforeLeaving);
       this.#pending.add(call);
       this.#queue.add(call);
       this.#changed();
@@ -148,7 +151,13 @@ export class Calls {
     call.release();
     this.#pending.delete(call);
     this.#queue.delete(call);
+    if (this.#pending.size === 0) page.removeEventListener?.("beforeunload", this.#askBeforeLeaving);
   }
+
+  /** Makes the browser ask its user before it discards a call that still has to be sent. */
+  readonly #askBeforeLeaving = (event: { preventDefault(): void }): void => {
+    if (this.#queue.size > 0) event.preventDefault();
+  };
 }
 
 function outcomeUnknown({ frame }: Call, cause: unknown): LiveError {

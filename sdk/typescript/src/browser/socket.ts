@@ -14,12 +14,14 @@ export interface Socket {
 
 export type SocketConstructor = new (url: string) => Socket;
 
+type PageListener = (event: { preventDefault(): void }) => void;
+
 /** The globals of a page, which a server may not have. */
 export const page = globalThis as {
   WebSocket?: SocketConstructor;
   location?: { href: string };
-  addEventListener?(type: "online", listener: () => void): void;
-  removeEventListener?(type: "online", listener: () => void): void;
+  addEventListener?(type: "online" | "beforeunload", listener: PageListener): void;
+  removeEventListener?(type: "online" | "beforeunload", listener: PageListener): void;
 };
 
 /** Throws `E-setting` for a problem that another try would not solve. */
