@@ -5,14 +5,16 @@ import concurrent.futures
 import contextlib
 import gc
 import importlib
+import multiprocessing
 import os
 import pickle
 import ssl
 import subprocess
 import sys
+from copy import deepcopy
 
 import pytest
-from support import DROP, PATIENCE, in_child, start_call, unique
+from support import ACCEPTED, DROP, PATIENCE, in_child, start_call, unique
 
 import troupe
 
@@ -94,6 +96,18 @@ def test_clients_and_handles_can_be_pickled(env):
     assert asyncio.run(copy.handlers.deposit(1)) == 3
     with pytest.raises(TypeError, match="ssl_context"):
         pickle.dumps(troupe.AsyncClient(env.url, ssl_context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)))
+
+
+def test_only_multiprocessing_can_pickle_a_token(mock):
+    node = mock(ACCEPTED, ACCEPTED)
+    with troupe.Client(node.url, token="secret") as client:
+        worker = client.worker("W", "k")
+        with pytest.raises(TypeError, match="token_file"):
+            pickle.dumps(worker)
+        deepcopy(worker).send(1)
+        with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+            pool.submit(worker.send, 2).result()
+    assert [request.headers["Authorization"] for request in node.requests] == ["Bearer secret"] * 2
 
 
 def test_closing_during_a_write_reports_an_unknown_outcome(mock):

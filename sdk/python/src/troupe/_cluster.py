@@ -14,6 +14,7 @@ from urllib.parse import quote, urlsplit
 
 from troupe._errors import InvalidValue, TroupeError
 from troupe._leaders import Leaders
+from troupe._token import Token
 
 type Urls = str | Sequence[str] | None
 
@@ -58,7 +59,7 @@ class Cluster:
         self.url = self.urls[0]
         self.namespace = options.get("namespace") or os.environ.get("TROUPE_NAMESPACE") or "default"
         self.prefix = "/v1" if self.namespace == "default" else f"/v1/ns/{segment(self.namespace, 'namespace')}"
-        self._token = options.get("token")
+        self._token = None if (token := options.get("token")) is None else Token(token)
         self._token_file = options.get("token_file") or os.environ.get("TROUPE_TOKEN_FILE")
         self._authority = options.get("authority") or os.environ.get("TROUPE_AUTHORITY")
         self._has_own_tls = options.get("ssl_context") is not None
@@ -96,7 +97,7 @@ class Cluster:
         return 0 if rest else min(0.05 * 2.0 ** min(rounds, 10), 2) * _random.uniform(0.5, 1)
 
     def headers(self) -> dict[str, str]:
-        token = self._token
+        token = None if self._token is None else self._token.text
         if token is None and self._token_file:
             token = _read_token(self._token_file)
         if not token:
