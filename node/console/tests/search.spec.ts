@@ -54,7 +54,9 @@ test("an exact key comes first among thousands of similar keys", async ({ page, 
   });
 
   await test.step("the worker filter and the state query", async () => {
-    await page.goto("instances?view=query&key_prefix=ser1");
+    await page.goto("instances?view=query&key_prefix=ser1&code=E0330&status=idle");
+    await expect(page.getByText("A query cannot filter by error code or the status idle.")).toBeVisible();
+    await page.getByRole("button", { name: "Remove them" }).click();
     await page.getByPlaceholder("Choose a worker").click();
     await page.getByPlaceholder("Choose a worker").fill("cart");
     const option = page.getByRole("listbox").getByRole("option").first();

@@ -1,5 +1,5 @@
 // Finds the instances of a worker by expressions on their present or past state.
-import { Stack } from "@mantine/core";
+import { Button, Stack } from "@mantine/core";
 import { ScanSearch } from "lucide-react";
 import { type ReactElement, useState } from "react";
 import { EmptyState } from "../../../components/EmptyState";
@@ -12,7 +12,7 @@ import { useTimeZone } from "../../../lib/time";
 import { AmberFrame, MomentBar } from "../../past";
 import { QueryForm } from "./QueryForm";
 import { QueryResults } from "./QueryResults";
-import { queryCommand, querySpec, type StateQuerySpec } from "./request";
+import { queryCommand, querySpec, type StateQuerySpec, unsupportedFilters } from "./request";
 import { useScan } from "./useScan";
 
 function NotStarted({ spec }: { spec: StateQuerySpec }): ReactElement {
@@ -31,7 +31,7 @@ function NotStarted({ spec }: { spec: StateQuerySpec }): ReactElement {
   );
 }
 
-export function StateQuery({ params }: { params: UrlParams }): ReactElement {
+function Query({ params }: { params: UrlParams }): ReactElement {
   const [, setParams] = useUrlState();
   const [zone] = useTimeZone();
   const [startedMs, setStartedMs] = useState(clusterNow);
@@ -64,5 +64,24 @@ export function StateQuery({ params }: { params: UrlParams }): ReactElement {
         )}
       </Stack>
     </AmberFrame>
+  );
+}
+
+/** Refuses a filter that the list has left in the URL, because a query without it would select other instances. */
+export function StateQuery({ params }: { params: UrlParams }): ReactElement {
+  const [, setParams] = useUrlState();
+  const filters = unsupportedFilters(params);
+  if (filters.length === 0) return <Query params={params} />;
+  const remove = (): void => setParams(Object.fromEntries(filters.map(([param]) => [param, null])));
+  return (
+    <Section>
+      <EmptyState
+        title="These filters work only in the list"
+        icon={ScanSearch}
+        action={<Button onClick={remove}>Remove them</Button>}
+      >
+        A query cannot filter by {filters.map(([, name]) => name).join(" or ")}.
+      </EmptyState>
+    </Section>
   );
 }

@@ -3,6 +3,7 @@ import type { Schemas } from "../../../api/client";
 import { option, troupe } from "../../../lib/command";
 import type { UrlParams } from "../../../lib/navigation";
 import { toFunction } from "../../past";
+import { WAIT_STATES } from "../filters/filter";
 import { parseMs, timeBounds } from "../filters/timeRange";
 
 export interface StateQuerySpec {
@@ -26,6 +27,15 @@ export interface ResultRow {
 /** Splits the `columns` parameter, which has one expression on each line. */
 export function columnsOf(params: UrlParams): string[] {
   return params.columns?.split("\n").filter((line) => line.trim()) ?? [];
+}
+
+const LIST_FILTERS = { where: "labels", program: "program", code: "error code", problem: "failure group" };
+
+/** Returns the parameters of the URL's filters that no expression can evaluate, with their names. */
+export function unsupportedFilters(params: UrlParams): [param: string, name: string][] {
+  const filters = Object.entries(LIST_FILTERS).filter(([param]) => params[param]);
+  if (WAIT_STATES.includes(params.status ?? "")) filters.push(["status", `the status ${params.status}`]);
+  return filters;
 }
 
 /** Returns the query that the URL describes. The route has no filters of its own, so they become expressions. */
