@@ -1,4 +1,5 @@
 const WORDS = ["Zebra", "äpfel", "apple", "Apple", "file10", "file2", "Öl", "oz"];
+const VARIANTS = [["c", "č"], ["l", "ł"], ["o", "ö"], ["ae", "ä"], ["n", "ñ"], ["\u0627", "\u0623"], ["\u0647", "\u0629"]];
 
 export async function work(pause) {
   const collators = [["en"], ["sv"], ["de-u-co-phonebk"], ["en", { numeric: true, caseFirst: "upper" }]].map(
@@ -11,6 +12,10 @@ export async function work(pause) {
   await pause();
   return {
     sorted: collators.map(({ compare }) => WORDS.toSorted(compare)),
+    matches: ["en", "cs", "pl", "hu", "de", "sv", "es", "ar"].map(language => {
+      const { compare } = new Intl.Collator(language, { usage: "search", sensitivity: "base" });
+      return VARIANTS.map(([left, right]) => compare(left, right));
+    }),
     collation: collators[2].resolvedOptions(),
     compared: ["a".localeCompare("B"), "a".localeCompare("Á", undefined, { sensitivity: "base" })],
     words: [...segments].filter(it => it.isWordLike).map(it => it.segment),

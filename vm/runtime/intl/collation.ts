@@ -26,6 +26,13 @@ const TAILORINGS =
   " ar=compat bn=trad de=phonebk es=trad fi=trad ja=unihan kn=trad ko=unihan ln=phonetic si=dict sv=trad vi=trad" +
   " zh=pinyin,stroke,unihan,zhuyin ";
 
+/** The languages that keep their own letters apart in a search. The others search by the root order, in which `č` is a `c`. */
+const OWN_SEARCH = "az bs ca da de es fi fo gl hr is kl ko nb nn no se sk smn sv tr".split(" ");
+/** The Arabic letters that a search takes for variants of another. */
+const VARIANTS: Record<string, string> = {
+  "\u0622": "\u0627", "\u0623": "\u0627", "\u0625": "\u0627", "\u0624": "\u0648", "\u0626": "\u064a", "\u0649": "\u064a", "\u0629": "\u0647",
+};
+
 export const COLLATIONS = "compat dict emoji eor phonebk phonetic pinyin stroke trad unihan zhuyin".split(" ");
 
 export function collationsOf(language: string): string[] {
@@ -50,6 +57,7 @@ export function collationOf(locales: unknown, input: unknown): Collation {
   if (usage === "search") collation = undefined;
   // The VM has no tables for searching. In German, they equal those of the phone book.
   const tailoring = usage === "search" && language === "de" ? "phonebk" : collation;
+  const isRoot = usage === "search" && !OWN_SEARCH.includes(language) && !match.base.startsWith("sr-Latn");
   return {
     locale: nameOf(match),
     usage,
@@ -58,10 +66,17 @@ export function collationOf(locales: unknown, input: unknown): Collation {
     collation: collation ?? "default",
     numeric,
     caseFirst,
-    table: `${match.base}-u${tailoring ? `-co-${tailoring}` : ""}-kf-${caseFirst}-kn-${numeric}`,
+    table: `${isRoot ? "en" : match.base}-u${tailoring ? `-co-${tailoring}` : ""}-kf-${caseFirst}-kn-${numeric}`,
   };
 }
 
+function withoutVariants(text: string): string {
+  return text.replace(/[\u0622-\u0626\u0629\u0649]/g, letter => VARIANTS[letter]);
+}
+
 export function compare(collation: Collation, left: string, right: string): number {
+  if (collation.usage === "search" && (collation.sensitivity === "base" || collation.sensitivity === "case")) {
+    [left, right] = [withoutVariants(left), withoutVariants(right)];
+  }
   return collate(left, right, collation.table, collation.sensitivity, collation.ignorePunctuation);
 }
