@@ -2,6 +2,8 @@
 
 import { textOf } from "./contents.ts";
 import { misuse } from "./errors.ts";
+import { guardOmissions, withoutClasses } from "./instances.ts";
+import type { Omission } from "./instances.ts";
 import { recordStep } from "./progress/steps.ts";
 import type { Saga, Step } from "./records.ts";
 import { mayHaveActed } from "./retries/effects.ts";
@@ -21,6 +23,7 @@ const { call, send } = runtime.api;
 interface Stored extends WithLog {
   generation: number;
   result?: [unknown];
+  omissions?: Omission[];
   /** Whether the step has completed with a result that could not be stored. */
   isLost?: boolean;
   /** The journal of an execution that may have had an effect, but has no result. The next one is another try of it. */
@@ -79,19 +82,16 @@ export async function load(step: Step): Promise<[unknown] | undefined> {
   step.journal = undefined;
   step.storedJournal = stored?.journal;
   convertLog(step, stored);
+  if (stored?.omissions) guardOmissions(stored.result![0], stored.omissions);
   return stored?.result;
 }
 
-/** An instance of a class is stored as its JSON, unless that is empty, as for a `Response`. */
-function storable(value: unknown): [unknown] | undefined {
-  const copy = scheduler("copy", value);
-  if (copy) return copy;
-  try {
-    const json = JSON.stringify(value);
-    return json === undefined || json === "{}" ? undefined : [JSON.parse(json)];
-  } catch {
-    return undefined;
-  }
+function addResult(value: Stored, result: unknown): void {
+  value.result = scheduler("copy", result);
+  const converted = value.result ? undefined : withoutClasses(result);
+  if (converted) value.result = [converted.data];
+  if (converted?.omissions.length) value.omissions = converted.omissions;
+  value.isLost = !value.result;
 }
 
 function addProgress(value: Stored, step: Step, startedAt: number): void {
@@ -114,8 +114,7 @@ export function save(step: Step): void {
     // If the instance is killed now, only an operator can tell whether the result still holds.
     Object.assign(value, { generation: step.generation + 1, startedAt: Date.now() });
   } else if (step.state === "completed" && !step.hasNoEffect) {
-    value.result = storable(step.value);
-    value.isLost = !value.result;
+    addResult(value, step.value);
   } else if (journal && step.state !== "completed" && (mayHaveActed(step) || journal.steps)) {
     addProgress(value, step, journal.startedAt);
   }

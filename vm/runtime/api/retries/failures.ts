@@ -32,6 +32,11 @@ export function hasFailedRequest({ attempt }: Task): boolean {
   return (current.last && outcomeOf(current.last)?.failure === "refusal") || transientRequest(current) !== undefined;
 }
 
+/** Returns whether an undo has found nothing left to undo. For an HTTP request other than `DELETE`, 404 may mean a wrong URL. */
+function isAlreadyUndone({ type, kind }: Request, status: number): boolean {
+  return GONE.includes(status) && (status !== 404 || type !== "http" || kind.startsWith("DELETE "));
+}
+
 /** Returns an error if the function has returned although a request has failed, as `fetch` and some SDKs let it. */
 export function ignoredFailure(current: Try): Error | undefined {
   const { last, step, unhandled } = current;
@@ -41,7 +46,7 @@ export function ignoredFailure(current: Try): Error | undefined {
     return isInDoubt(request) || current.resumes !== resumes || mayHaveExpired(current, request);
   };
   const outcome = step.isUndo && last && !last.isRead ? outcomeOf(last) : undefined;
-  const failed = outcome?.failure && !GONE.includes(outcome.status!) ? last : unhandled?.find(isIgnored);
+  const failed = outcome?.failure && !isAlreadyUndone(last!, outcome.status!) ? last : unhandled?.find(isIgnored);
   return failed && new Error(describeFailure(failed));
 }
 

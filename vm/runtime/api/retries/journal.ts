@@ -8,6 +8,7 @@ import { takeLoggedWrite } from "../stored.ts";
 import { countUse, scheduler } from "../tasks.ts";
 import { DRAWS_MAX, adoptDraws, drawersOf, takeDraws } from "./draws.ts";
 import { mayHaveActed } from "./effects.ts";
+import { keyLifetimeOf } from "./hosts.ts";
 import { compact, identityOf, quote } from "./identity.ts";
 import { newMark } from "./overtaking.ts";
 import type { Draws, Journal, Replay, Request, Try } from "./records.ts";
@@ -142,8 +143,19 @@ function noteMissedReads(journal: Journal): void {
   }
 }
 
+/**
+ * A function that throws at a successful write is polling, and wants it performed again, so its key cannot get too old while
+ * the tries follow each other. Any earlier write relies on its key.
+ */
+function renewPoll({ requests, events }: Journal): void {
+  const last = requests.find(it => it.answeredAt === events);
+  if (last?.state.is !== "answered" || !hasSucceeded(last) || requests.some(it => it.state.is === "open")) return;
+  if (Date.now() < last.state.since + keyLifetimeOf(last)) last.state = { ...last.state, since: Date.now() };
+}
+
 function beginReplay({ options }: Step, journal: Journal): Replay {
-  if (!options.rerun) noteMissedReads(journal);
+  if (options.rerun) renewPoll(journal);
+  else noteMissedReads(journal);
   journal.requests = journal.requests.filter(it => !it.isRead || (!options.rerun && it.position < journal.lastWrite));
   journal.readBytes = 0;
   forgetWithdrawn(journal);

@@ -40,7 +40,9 @@ function obstacleTo(request: Request): string | undefined {
   if (state.is !== "unknown") return undefined;
   if (request.type === "worker") return "a call to a worker is never sent twice";
   if (option(step, "idempotent") === false) return "the step has `idempotent: false`";
-  if (step.options.rerun || request.isForToken) return undefined;
+  if (request.isForToken) return undefined;
+  const expiry = Date.now() >= expiryOf(request, state.since) ? "its idempotency key may have expired" : undefined;
+  if (step.options.rerun) return expiry;
   if (needsConsent(request)) {
     const host = undeclaredHostOf(request);
     if (host === undefined) return "the manifest does not allow a repetition";
@@ -48,7 +50,7 @@ function obstacleTo(request: Request): string | undefined {
   }
   // New credentials may get a definite answer.
   if (state.obstacle && !request.isRenewed) return state.obstacle;
-  return Date.now() >= expiryOf(request, state.since) ? "its idempotency key may have expired" : undefined;
+  return expiry;
 }
 
 /** Returns whether the node has declined a request for a reason that an operator can remove. */
