@@ -142,7 +142,7 @@ class Psycopg(Library, unittest.IsolatedAsyncioTestCase):
             connection.commit()
 
         await self.deliver("stored")
-        self.admin.execute("INSERT INTO troupe.transactions SELECT n, 'expired', now() FROM generate_series(1, 20000) n")
+        self.admin.execute("INSERT INTO troupe.transactions SELECT n, '1', now() FROM generate_series(1, 20000) n")
         self.admin.execute("ANALYZE troupe.transactions")
         pool = ConnectionPool(URL, open=True, min_size=1, configure=explain)
         with pool, mock.patch("secrets.randbelow", return_value=0):
