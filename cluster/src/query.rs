@@ -38,8 +38,10 @@ pub mod waits;
 
 pub use crate::keys::QueryError;
 pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
-pub use contacts::{ContactPage, contacts};
-pub use dead_letters::{LetterCounts, LetterFilter, count_dead_letters, dead_letter, dead_letters};
+pub use contacts::{ContactPage, RecipientPage, contacts, recipients};
+pub use dead_letters::{
+    LetterCounts, LetterFilter, count_dead_letters, dead_letter, dead_letters, may_repeat,
+};
 pub use erasures::{erasure_mark, erasures};
 pub use history::{HistorySize, history_size};
 pub use instance_counts::{backlog, instance_counts, instances_by_status, running_by_program};

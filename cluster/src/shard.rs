@@ -634,6 +634,12 @@ impl Shard {
         &self.workers.routing.records.limits
     }
 
+    /// Returns the active semantics version.
+    #[must_use]
+    pub fn semantics(&self) -> Semantics {
+        self.workers.routing.records.semantics
+    }
+
     /// Returns the result of the last comparison of the replicas' state hashes.
     #[must_use]
     pub fn agreement(&self) -> &Agreement {

@@ -99,6 +99,17 @@ groups:
             Subjects in {{ $labels.troupe_cluster }} had {{ $value }} gaps within a day. Run `troupe doctor`.
           runbook_url: docs/operate/troubleshooting.md#troupesubscriptiongap
 
+      - alert: TroupeTelemetryDropped
+        expr: increase(troupe_spans_dropped_total[15m]) > 0 or increase(troupe_log_records_dropped_total[15m]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A Troupe node has dropped spans or log records.
+          description: >-
+            {{ $labels.instance }} in {{ $labels.troupe_cluster }} has dropped spans or log records in the last 15 minutes.
+          runbook_url: docs/operate/troubleshooting.md#troupetelemetrydropped
+
       - alert: TroupeDescriptorsLow
         expr: process_open_fds{troupe_cluster!=""} / process_max_fds > 0.8
         for: 5m

@@ -37,6 +37,15 @@ describe("a step runs once", () => {
     await wallet.advance("2h");
     expect(await wallet.remote.payBriefly("a")).toBe("pay 2");
   });
+
+  test("without a retention, an expired result does not pay again", async () => {
+    const wallet = new Wallet();
+    const requests = await record(wallet, "Bank");
+    await wallet.remote.pay("a");
+    await wallet.advance("400d");
+    await expect(wallet.remote.pay("a")).rejects.toThrow("its result has expired");
+    expect(requests).toHaveLength(1);
+  });
 });
 
 describe("a retry repeats only what is unsettled", () => {

@@ -170,6 +170,19 @@ tests:
         exp_samples:
           - { labels: '{troupe_cluster="a", severity="warning"}', value: 1 }
 
+  - name: TroupeTelemetryDropped
+    interval: 1m
+    input_series:
+      - { series: 'troupe_spans_dropped_total{troupe_cluster="a", instance="1"}', values: 0 0 5 5 5 }
+      - { series: 'troupe_log_records_dropped_total{troupe_cluster="a", instance="2"}', values: 0 0 1 1 1 }
+      - { series: 'troupe_spans_dropped_total{troupe_cluster="b", instance="1"}', values: 7x4 }
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeTelemetryDropped", alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", instance="1", severity="warning"}', value: 1 }
+          - { labels: '{troupe_cluster="a", instance="2", severity="warning"}', value: 1 }
+
   - name: TroupeDescriptorsLow
     interval: 1m
     input_series:

@@ -189,7 +189,7 @@ def erase(cluster: Cluster, patient: str) -> None:
     # A recipient keeps its state.
     send(cluster, "Calendar/north", "forget", patient)
     for worker in ("Patient", "Intake", "Referral"):
-        print(cluster.command("erase", f"{worker}/{patient}", "--copies", "--force"), end="", flush=True)
+        print(cluster.command("erase", f"{worker}/{patient}", "--copies", "--force", "--yes"), end="", flush=True)
 
 
 def back_up(cluster: Cluster, name: str) -> Path:

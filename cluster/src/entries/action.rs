@@ -3,6 +3,7 @@
 //! Losing an action is safe: `Shard::rebuild_actions` derives all outstanding work from the state.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use transport::{Address, Incarnation, MessageId, RunId, ShardId, Stamp};
 
 use crate::entries::dispatch::Dispatch;
@@ -165,7 +166,7 @@ pub struct TurnEvent {
 }
 
 /// Spans that a run has ended.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SpanBatch {
     /// The instance.
     pub instance: Address,

@@ -9,6 +9,7 @@ pub(crate) const MARK: [u8; 2] = [META, b'e'];
 pub(crate) const LIST: [u8; 2] = [META, b'E'];
 const FUNCTIONS: [u8; 2] = [META, b'd'];
 const SOURCES: [u8; 2] = [META, b'D'];
+const DELIVERIES: [u8; 2] = [META, b'r'];
 
 pub(crate) fn listed(erasure: &ErasureRecord) -> Vec<u8> {
     let key = Key(LIST.to_vec()).number(erasure.at_ms);
@@ -33,4 +34,18 @@ pub(crate) fn sources_of(slot: u64) -> Vec<u8> {
 
 pub(crate) fn source(slot: u64, source: AddressHash) -> Vec<u8> {
     Key(sources_of(slot)).bytes(&source.0).0
+}
+
+/// The prefix of the history steps that have a value from a sender.
+pub(crate) fn deliveries_from(sender: AddressHash) -> Vec<u8> {
+    Key(DELIVERIES.to_vec()).bytes(&sender.0).0
+}
+
+pub(crate) fn delivery(sender: AddressHash, slot: u64, step: u64) -> Vec<u8> {
+    Key(deliveries_from(sender)).number(slot).number(step).0
+}
+
+/// Returns the slot in a key of [`delivery`].
+pub(crate) fn recipient_slot(key: &[u8]) -> Result<u64, super::QueryError> {
+    super::number_of(&key[..key.len().saturating_sub(size_of::<u64>())])
 }

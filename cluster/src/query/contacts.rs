@@ -1,4 +1,4 @@
-//! Finds the instances that have received data from an instance, as far as its history records them.
+//! Finds the instances that have received data from an instance, as far as its history or theirs records it.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use transport::Address;
 
 use super::instances::{history, summary};
-use crate::keys::QueryError;
+use crate::keys::{QueryError, decode, erasures};
 use crate::limits::PAGE_ROWS_MAX;
-use crate::record::{Fact, HistoryRecord, RecordedRequest, TurnInput};
-use crate::store::StateRead;
+use crate::record::{AddressHash, Fact, HistoryRecord, RecordedRequest, TurnInput};
+use crate::store::{StateRead, prefix_end};
 
 /// The instances that one page of history names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,8 +50,51 @@ pub fn contacts(
     Ok(page)
 }
 
+/// Instances whose history has a one-way message or a subscribed value from given senders.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecipientPage {
+    /// The instances, except reactive functions.
+    pub recipients: BTreeSet<Address>,
+    /// The reactive functions, which every erasure of a sender resets.
+    pub functions: BTreeSet<Address>,
+    /// The cursor of the next page.
+    pub next: Option<Vec<u8>>,
+}
+
+/// Reads a page of a shard's recipients of `senders`. The first page has an empty cursor.
+pub fn recipients(
+    reader: &dyn StateRead,
+    senders: &BTreeSet<AddressHash>,
+    cursor: &[u8],
+) -> Result<RecipientPage, QueryError> {
+    let mut page = RecipientPage::default();
+    for &sender in senders {
+        let prefix = erasures::deliveries_from(sender);
+        let until = prefix_end(&prefix);
+        if until.as_deref().is_some_and(|until| until <= cursor) {
+            continue;
+        }
+        let mut from = prefix.max(cursor.to_vec());
+        while let Some((key, bytes)) = reader.scan(&from, until.as_deref(), 1)?.pop() {
+            let slot = erasures::recipient_slot(&key)?;
+            match reader.get(&erasures::function(sender, slot))? {
+                Some(_) => page.functions.insert(decode(&key, &bytes)?),
+                None => page.recipients.insert(decode(&key, &bytes)?),
+            };
+            from = erasures::delivery(sender, slot + 1, 0);
+            if page.recipients.len() + page.functions.len() == PAGE_ROWS_MAX {
+                page.next = Some(from);
+                return Ok(page);
+            }
+        }
+    }
+    Ok(page)
+}
+
 impl ContactPage {
     fn add(&mut self, owner: &Address, step: HistoryRecord) {
+        // The recipients of an earlier release have not recorded their senders.
+        self.is_partial |= !step.details.semantics.end().erases_everywhere();
         match step.input {
             TurnInput::Message {
                 from,

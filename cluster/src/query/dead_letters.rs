@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use transport::Namespace;
+use vm::Intent;
 
+use crate::codes;
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::{PAGE_BYTES_MAX, PAGE_ROWS_MAX};
 use crate::record::DeadLetter;
@@ -35,6 +37,23 @@ pub fn dead_letter(reader: &dyn StateRead, number: u64) -> Result<Option<DeadLet
         Some(bytes) => decode(&key, &bytes).map(Some),
         None => Ok(None),
     }
+}
+
+/// How long a service is expected to recognize an idempotency key.
+const KEY_LIFETIME_MS: u64 = 23 * 60 * 60 * 1000;
+
+/// Returns whether a service may have performed the request of a letter, and may perform a retry at `now_ms` too.
+#[must_use]
+pub fn may_repeat(letter: &DeadLetter, now_ms: u64) -> bool {
+    let message = &letter.message;
+    let has_key = matches!(
+        message.intent,
+        Intent::Step(_) | Intent::Repeat(_) | Intent::OneWay(Some(_), _)
+    );
+    let has_reached_service =
+        has_key && letter.step.is_none() && letter.cause.code != codes::SERVICE_FULL;
+    let is_forgotten = now_ms >= message.stamp.time.millis() + KEY_LIFETIME_MS;
+    has_reached_service && (is_forgotten || letter.cause.code == codes::OUTCOME_UNKNOWN)
 }
 
 /// The maximum number of dead letters that a count reads in one shard.

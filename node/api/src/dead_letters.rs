@@ -97,6 +97,9 @@ pub struct DeadLetterView {
     pub cause: ErrorView,
     /// The time of the error, in Unix milliseconds.
     pub at_ms: u64,
+    /// Whether a retry may repeat a write: a service may have performed the request, and may not recognize its key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_repeat: bool,
 }
 
 impl DeadLetterView {

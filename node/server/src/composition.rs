@@ -317,10 +317,10 @@ fn http_context(
             .backup_policy()?
             .map(ScheduledBackups::new)
             .transpose()?,
-        test_clock: config
-            .test_clock
-            .map(|mode| StoredClock::open(mode, &config.data).map(Arc::new))
-            .transpose()?,
+        test_clock: match config.test_clock {
+            Some(mode) => Some(Arc::new(StoredClock::open(mode, &config.data)?)),
+            None => crate::test_clock::require_real_time(&config.data).map(|()| None)?,
+        },
         bodies: BodyPools::within(usize::try_from(config.worker_memory_mib << 20)?),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
         trust: trust(config),

@@ -20,6 +20,8 @@ struct Settings {
     /// The proxy URLs with their credentials, in the form that `ureq` needs.
     http: Option<ureq::Proxy>,
     https: Option<ureq::Proxy>,
+    /// Matches the requests for which a variable names a proxy that is not supported.
+    unsupported: Option<Matcher>,
 }
 
 impl Proxies {
@@ -52,12 +54,33 @@ impl Proxies {
         };
         let matcher = Matcher::builder().http(url(&http)).https(url(&https));
         let matcher = matcher.no(exceptions.join(",")).build_lossy();
+        let stand_in = |name: &str, proxy: &Option<ureq::Proxy>| {
+            let is_unsupported =
+                proxy.is_none() && get(name).or_else(|| get("all_proxy")).is_some();
+            if is_unsupported {
+                "http://unsupported.invalid"
+            } else {
+                ""
+            }
+        };
+        let unsupported = Matcher::builder()
+            .http(stand_in("http_proxy", &http))
+            .https(stand_in("https_proxy", &https));
+        let unsupported = unsupported.no(exceptions.join(",")).build_lossy();
         Proxies(Arc::new(Settings {
             // The matcher would apply `*` to host names only, and not to IP addresses.
             matcher: (!exceptions.contains(&"*")).then_some(matcher),
+            unsupported: (!exceptions.contains(&"*")).then_some(unsupported),
             http,
             https,
         }))
+    }
+
+    /// Returns whether a direct connection would bypass a proxy that is configured, but not supported.
+    pub(crate) fn lacks_proxy_for(&self, target: &Uri) -> bool {
+        let unsupported = self.0.unsupported.as_ref();
+        unsupported.is_some_and(|it| it.intercept(target).is_some())
+            && !target.host().is_some_and(is_local)
     }
 
     /// Returns the proxy for a request, or `None` for a direct connection.
@@ -88,7 +111,7 @@ fn usable(name: &str, url: &str) -> Option<ureq::Proxy> {
     let proxy = proxy.filter(|proxy| matches!(proxy.protocol(), Http | Https));
     if proxy.is_none() {
         tracing::warn!(
-            "ignoring the variable {name}; expected the URL of an HTTP proxy, such as http://USER:PASSWORD@HOST:3128"
+            "cannot use the variable {name}; expected the URL of an HTTP proxy, such as http://USER:PASSWORD@HOST:3128"
         );
     }
     proxy
@@ -137,6 +160,24 @@ mod tests {
         assert_eq!(proxy_host(&variables[..1], "http://a.example"), None);
         let socks = [("all_proxy", "socks5://socks:1")];
         assert_eq!(proxy_host(&socks, "http://a.example"), None);
+    }
+
+    #[test]
+    fn an_unsupported_proxy_is_not_bypassed() {
+        let proxies = Proxies::read(|name| match name {
+            "all_proxy" => Some("socks5://socks:1".to_owned()),
+            "http_proxy" => Some("http://proxy:1".to_owned()),
+            "no_proxy" => Some("direct.example".to_owned()),
+            _ => None,
+        });
+        let is_refused = |url: &str| proxies.lacks_proxy_for(&url.parse().unwrap());
+        assert!(is_refused("https://a.example"));
+        let others = [
+            "http://a.example",
+            "https://direct.example",
+            "https://localhost",
+        ];
+        assert!(!others.into_iter().any(is_refused));
     }
 
     #[test]

@@ -20,6 +20,7 @@ use transport::ShardId;
 use crate::gateway::{CLOCK_BUSY, Gateway, GatewayError, unix_nanos};
 use crate::hosts::ServiceHosts;
 
+const FILE: &str = "clock";
 /// The interval at which busy shards are read again.
 const POLL: Duration = Duration::from_millis(1);
 /// The start of the year 8000. Later times would overflow the 48 bits of milliseconds in a message's stamp.
@@ -40,17 +41,27 @@ enum Activity {
     Busy(String),
 }
 
+/// The clock also catches up with the shards when they open, so a missing or damaged file does no harm.
+fn stored_time_ms(data: &Path) -> Option<u64> {
+    let text = std::fs::read_to_string(data.join(FILE)).ok()?;
+    text.trim().parse().ok().filter(|ms| *ms <= TIME_MAX_MS)
+}
+
+/// Fails if a test clock has moved the data ahead of the real clock, because the time of shards never goes back.
+pub(crate) fn require_real_time(data: &Path) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        stored_time_ms(data).is_none_or(|ms| ms <= unix_nanos() / 1_000_000),
+        "a test clock has moved `{}` into the future; start it with --clock, or use another data directory",
+        data.display()
+    );
+    Ok(())
+}
+
 impl StoredClock {
     /// Opens the clock of a data directory. A new one starts at the real time.
     pub(crate) fn open(mode: TestClockMode, data: &Path) -> anyhow::Result<StoredClock> {
-        let file = data.join("clock");
-        // The clock also catches up with the shards when they open, so a missing or damaged file does no harm.
-        let stored = std::fs::read_to_string(&file)
-            .ok()
-            .and_then(|text| text.trim().parse().ok());
-        let now_ms = stored
-            .filter(|ms| *ms <= TIME_MAX_MS)
-            .unwrap_or(unix_nanos() / 1_000_000);
+        let file = data.join(FILE);
+        let now_ms = stored_time_ms(data).unwrap_or(unix_nanos() / 1_000_000);
         let clock = StoredClock {
             clock: Arc::new(TestClock::new(mode, now_ms)),
             file,

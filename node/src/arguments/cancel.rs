@@ -16,6 +16,9 @@ pub struct CancelArguments {
     /// until the run has ended, except with --all
     #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub within: Option<u64>,
+    /// Do not ask before discarding the state of a daemon
+    #[arg(long)]
+    pub yes: bool,
 }
 
 /// Parses a duration such as `30s` into milliseconds.

@@ -49,6 +49,9 @@ pub struct DeadLettersArguments {
     pub letter: Option<String>,
     #[command(flatten)]
     pub which: DeadLetterFilterArguments,
+    /// Do not ask before discarding by a filter, or before a retry that may repeat a write
+    #[arg(long)]
+    pub yes: bool,
     #[command(flatten)]
     pub client: ClientArguments,
 }

@@ -20,12 +20,15 @@ pub struct EraseArguments {
     /// Kill the instance if it is running, without undoing its sagas
     #[arg(long)]
     pub force: bool,
-    /// Also erase its descendants, and the whole history of the instances that they have called, sent to or answered
+    /// Also erase its descendants, and the whole history of the instances that they have called, sent to or answered, or that have subscribed to them
     #[arg(long)]
     pub copies: bool,
     /// Erase only the history, and keep the instance with its state
     #[arg(long, conflicts_with_all = ["force", "copies"])]
     pub history_only: bool,
+    /// Do not ask before --copies erases data of other instances
+    #[arg(long)]
+    pub yes: bool,
     /// Only list the children and recipients
     #[arg(long)]
     pub dry_run: bool,

@@ -16,6 +16,7 @@ export const expected = {
   unknown: "en-US",
   supported: ["de"],
   calendar: "RangeError E-unsupported",
+  search: "RangeError E-unsupported",
   displayNames: "RangeError E-unsupported",
   offset: ["-03:30", "8:30 PM GMT-3:30"],
   durations: ["1 Stunde, 30 Minuten", "1:05:09.25"],
@@ -40,6 +41,7 @@ export async function work(pause) {
     unknown: localeOf("zxx"),
     supported: Intl.NumberFormat.supportedLocalesOf([french, "de"]),
     calendar: codeOf(() => new Intl.DateTimeFormat("en-u-ca-hebrew")),
+    search: codeOf(() => new Intl.Collator("sk", { usage: "search" })),
     // troupe-ignore W0041: the error is the subject
     displayNames: codeOf(() => new Intl.DisplayNames("en", { type: "region" })),
     offset: [offset.resolvedOptions().timeZone, offset.format(0)],

@@ -226,7 +226,7 @@ fn a_deploy_asks_before_it_ports_a_worker_that_has_dead_letters() {
     };
     assert!(asks());
     stored
-        .troupe(&["dead-letters", "discard", "--to", "Inbox"])
+        .troupe(&["dead-letters", "discard", "--to", "Inbox", "--yes"])
         .expect_code(0);
     assert!(!asks());
 }

@@ -150,6 +150,7 @@ codes! {
     LATE_CATCH = "W0053" "`catch` waits for all attempts of a request";
     UNFINISHED_METHOD = "W0055" "`run` can return while a method waits";
     TIMESTAMP_AS_DURATION = "W0057" "timestamp used as a duration";
+    LOST_ERROR_CLASS = "W0058" "`instanceof` on the error of another worker";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -84,6 +84,10 @@ predicates! {
         records_starts,
         /// The system group lists the secrets that scripts compare, and a stand-in replaces their values in messages.
         replaces_compared_secrets,
+        /// Replicas store the spans that no leader has exported.
+        stores_spans,
+        /// An instance stays in any number of groups of unresolved side effects.
+        keeps_unresolved_groups,
         /// A client's message is rejected if it could overflow a mailbox, also behind deferred jobs or through a bare name.
         protects_mailboxes,
         /// The messages of a stream go straight to the shards of their instances, which store the position.

@@ -26,6 +26,8 @@ interface Stored extends WithLog {
   omissions?: Omission[];
   /** Whether the step has completed with a result that could not be stored. */
   isLost?: boolean;
+  /** When the step completed, once its result has expired. */
+  completedAt?: number;
   /** The journal of an execution that may have had an effect, but has no result. The next one is another try of it. */
   journal?: StoredJournal;
   /** When that execution began, or its undo. Without a `journal` that it can read, a program asks an operator about each write. */
@@ -77,6 +79,9 @@ export function releaseClaims(saga: Saga): void {
 export async function load(step: Step): Promise<[unknown] | undefined> {
   const stored = ((await call(scheduler("address", "results"), { id: step.id })) as { value: Stored } | null)?.value;
   if (stored?.isLost) misuse("E0303", `step "${step.name}" has completed before, but its result could not be stored; return plain data`);
+  if (stored?.completedAt !== undefined && Date.now() - stored.completedAt < (step.options.retention ?? Infinity)) {
+    misuse("E0303", `step "${step.name}" has completed before with this key, but its result has expired; if it may run again, give it a \`retention\` of "90d"`);
+  }
   step.generation = stored?.generation ?? 0;
   step.doubtSince = stored?.startedAt;
   step.journal = undefined;
@@ -119,7 +124,8 @@ export function save(step: Step): void {
     addProgress(value, step, journal.startedAt);
   }
   const isEmpty = !value.result && !value.isLost && value.startedAt === undefined && value.generation === 0;
-  send(scheduler("address", "results"), { id: step.id, value, keep: isEmpty ? undefined : (step.options.retention ?? RETENTION) });
+  const { retention } = step.options;
+  send(scheduler("address", "results"), { id: step.id, value, keep: isEmpty ? undefined : (retention ?? RETENTION), remembers: retention === undefined });
 }
 
 function entriesOf({ journal }: Step): number {

@@ -22,6 +22,7 @@ interface Natives {
   hmac(hash: string, key: Input, data: Input): ArrayBuffer;
   /** The time depends only on the lengths. */
   areBytesEqual(left: Input, right: Input): boolean;
+  containsText(data: Input, text: string): boolean;
 
   hkdf(secret: Input, salt: Input, bytes: number, hash: string, info: Input): ArrayBuffer;
   pbkdf2(secret: Input, salt: Input, bytes: number, hash: string, iterations: number): ArrayBuffer;

@@ -5,8 +5,8 @@ import { toBase64Url } from "./bytes.ts";
 const PLACEHOLDER = /troupe_secret_(\d+)_(\d+)_([\w-]+)/;
 /** Longer data is not examined for being a placeholder, so that hashing stays cheap. */
 const PLACEHOLDER_BYTES_MAX = 1024;
-/** A search of megabytes would use up a turn. A signature scheme puts its secret before or after the message. */
-const SEARCHED_BYTES_AT_EACH_END = 32_768;
+
+const containsText = native("containsText");
 
 export function secretError(name: string, use: string): Error {
   const message =
@@ -38,20 +38,13 @@ export function refuseSecret(data: BufferSource, use: string): void {
   if (name !== undefined) throw secretError(name, use);
 }
 
-function searchedText(data: BufferSource): string {
-  if (data.byteLength <= 2 * SEARCHED_BYTES_AT_EACH_END) return runtime.decodeLatin1(data);
-  const bytes = ArrayBuffer.isView(data) ? new Uint8Array(data.buffer, data.byteOffset, data.byteLength) : new Uint8Array(data);
-  return runtime.decodeLatin1(bytes.subarray(0, SEARCHED_BYTES_AT_EACH_END)) + runtime.decodeLatin1(bytes.subarray(-SEARCHED_BYTES_AT_EACH_END));
-}
-
 /** Returns the name of one of the program's own secrets if the data contains its placeholder. */
 function containedSecret(data: BufferSource): string | undefined {
-  const text = searchedText(data);
   // The node signs a request to AWS again, with the real session token.
-  if (!text.includes("troupe_secret_") || text.includes("x-amz-security-token:")) return undefined;
+  if (!containsText(data, "troupe_secret_") || containsText(data, "x-amz-security-token:")) return undefined;
   for (const value of Object.values((runtime.process as { env?: object } | undefined)?.env ?? {}) as string[]) {
     const name = PLACEHOLDER.exec(value)?.[3];
-    if (name !== undefined && text.includes(value)) return name;
+    if (name !== undefined && containsText(data, value)) return name;
   }
   return undefined;
 }

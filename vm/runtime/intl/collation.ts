@@ -1,7 +1,7 @@
 // Resolves the options of `Intl.Collator`. The VM has the tables of all locales.
 
 import { keyword, matchLocale, nameOf } from "./negotiation.ts";
-import { checkMatcher, choice, coerceOptions, flag, identifier } from "./options.ts";
+import { checkMatcher, choice, coerceOptions, flag, identifier, unsupported } from "./options.ts";
 import { lookUp } from "./tables.ts";
 import { canonicalLocales } from "./tags.ts";
 
@@ -27,7 +27,9 @@ const TAILORINGS =
   " zh=pinyin,stroke,unihan,zhuyin ";
 
 /** The languages that keep their own letters apart in a search. The others search by the root order, in which `č` is a `c`. */
-const OWN_SEARCH = "az bs ca da de es fi fo gl hr is kl ko nb nn no se sk smn sv tr".split(" ");
+const OWN_SEARCH = "az bs ca da de es fi fo gl hr is ko nb nn no smn sv tr".split(" ");
+/** The languages whose rules for a search differ from both of those. */
+const UNKNOWN_SEARCH = ["kl", "se", "sk"];
 /** The Arabic letters that a search takes for variants of another. */
 const VARIANTS: Record<string, string> = {
   "\u0622": "\u0627", "\u0623": "\u0627", "\u0625": "\u0627", "\u0624": "\u0648", "\u0626": "\u064a", "\u0649": "\u064a", "\u0629": "\u0647",
@@ -54,6 +56,7 @@ export function collationOf(locales: unknown, input: unknown): Collation {
     keyword(match, "kf", caseOption, order => CASE_ORDERS.includes(order)) ??
     (language === "da" || language === "mt" ? "upper" : "false");
   const numeric = keyword(match, "kn", numericOption, value => value === "" || value === "false") === "";
+  if (usage === "search" && UNKNOWN_SEARCH.includes(language)) throw unsupported(`searching in the language "${language}"`, 'use `usage: "sort"`');
   if (usage === "search") collation = undefined;
   // The VM has no tables for searching. In German, they equal those of the phone book.
   const tailoring = usage === "search" && language === "de" ? "phonebk" : collation;

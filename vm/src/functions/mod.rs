@@ -109,7 +109,11 @@ impl<'a> Functions<'a> {
     /// Copies the result of a reactive function.
     pub(crate) fn copy_result(&mut self, value: &Value<'a>) -> Result<Data, ScriptError> {
         if !keeps_values_intact(&self.machine) {
-            return self.freeze(value, Purpose::Message);
+            // A source that has no value yet often makes the result NaN, and its readers must keep waiting.
+            self.machine.state.keeps_all_numbers = self.machine.state.is_strict;
+            let result = self.freeze(value, Purpose::Message);
+            self.machine.state.keeps_all_numbers = false;
+            return result;
         }
         copy_value(&mut self.machine, value).map_err(|trap| self.machine.script_error(trap))
     }
@@ -164,8 +168,7 @@ impl<'a> Functions<'a> {
 #[inline]
 fn adapt_to(machine: &mut Machine<'_>, program: &Program, worker: &WorkerDefinition) {
     if let Some(rules) = worker.tree_rules(machine.semantics) {
-        // A reactive function often computes with sources that have no value yet.
-        machine.state.is_strict = worker.is_strict(machine.semantics) && !worker.options.reactive;
+        machine.state.is_strict = worker.is_strict(machine.semantics);
         machine.state.parses_all_dates = true;
         machine.state.watched_key = Some("secret");
         machine.state.is_in_tree = program.is_standard() && !rules.preserves_values;

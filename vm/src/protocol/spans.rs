@@ -172,7 +172,7 @@ pub struct Span {
 }
 
 /// A span that has ended.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EndedSpan {
     /// The span.
     pub span: Span,
@@ -187,7 +187,7 @@ pub struct EndedSpan {
 }
 
 /// How a span ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ending {
     /// With a result or an error.
     Finished,

@@ -102,6 +102,11 @@ impl Wiper {
         } = &*self.overview;
         let has_no_spool = || network.discard_stalled_snapshots();
         wait_until(has_no_spool, "it is receiving a snapshot").await?;
+        // Spans have an instance's key and errors, and are stored until they are exported or dropped.
+        for local in router.locals() {
+            let is_exported = local.span_backlog.progress();
+            wait_until(is_exported, "its spans wait for the trace collector").await?;
+        }
         let system = router.system().map(|system| system.group);
         let locals = router.locals().into_iter().map(|local| local.group.clone());
         for group in Vec::from_iter(locals.chain(system)) {

@@ -43,26 +43,8 @@ pub trait ProgramSpanSink: std::fmt::Debug + Send + Sync {
     /// Queues the span that shows that a new leader has taken over a request.
     fn record_takeover(&self, request: &Dispatch, unix_nanos: u64);
 
-    /// Returns whether the last attempt to export has failed.
-    fn is_failing(&self) -> bool;
-
     /// Waits until the queued spans are exported or dropped.
     fn flush_spans(&self) -> BoxFuture<'_, ()>;
-}
-
-/// Queues the rest of the backlog if the leadership ends while the collector fails. The next leader may have restarted
-/// since those spans ended, and its first export would then make all replicas discard them.
-struct BacklogGuard<'a>(&'a DriverParts, &'a dyn ProgramSpanSink);
-
-impl Drop for BacklogGuard<'_> {
-    fn drop(&mut self) {
-        let BacklogGuard(parts, sink) = self;
-        if sink.is_failing()
-            && let Some(chunk) = parts.span_backlog.take(usize::MAX)
-        {
-            sink.record_spans(chunk.batches, chunk.dropped);
-        }
-    }
 }
 
 /// Exports the group's backlog while this node is the leader.
@@ -70,7 +52,6 @@ pub(super) async fn export(parts: Arc<DriverParts>) {
     let Some(sink) = &parts.program_spans else {
         return;
     };
-    let _guard = BacklogGuard(&parts, &**sink);
     tokio::time::sleep(TAKEOVER).await;
     loop {
         let Some(chunk) = parts.span_backlog.take(CHUNK_BYTES) else {

@@ -20,7 +20,7 @@ use super::extent::Extent;
 use super::load::Load;
 use super::machine::{Cost, Machine};
 use super::memory::{Memory, Share};
-use super::span_backlog::SpanBacklog;
+use super::span_backlog::{LedBatch, SpanBacklog};
 use super::splits::Splits;
 use super::watchdog::GroupWatch;
 use crate::clock::ShardTime;
@@ -186,7 +186,7 @@ impl ShardMachine {
 
     /// Moves the spans of an entry from its actions to the backlog, and forgets those that it reports as exported.
     fn update_span_backlog<'a>(
-        &self,
+        &mut self,
         (unit, position): (u64, &Applied),
         entry: &Entry,
         actions: impl Iterator<Item = &'a mut Vec<Action>>,
@@ -195,18 +195,28 @@ impl ShardMachine {
         for actions in actions {
             for action in actions.extract_if(.., |action| matches!(action, Action::Spans(_))) {
                 if let Action::Spans(batch) = action {
-                    batches.push(batch);
+                    let leader = position.leader();
+                    batches.push(LedBatch { batch, leader });
                 }
             }
         }
+        let (backlog, prefix) = (&self.parts.span_backlog, self.prefix());
+        // A replica of an earlier release would never delete the records in a snapshot.
+        let is_stored = self.group.each().all(|it| it.semantics().stores_spans());
+        let store = &mut self.group.store_mut().at(prefix);
         if !batches.is_empty() {
-            self.parts
-                .span_backlog
-                .add(unit, position.leader().as_ref(), batches);
+            backlog.add(unit, batches, is_stored.then_some(store));
         }
         for command in &entry.commands {
-            if let Command::SpansExported(unit) = command {
-                self.parts.span_backlog.mark_exported(*unit);
+            match command {
+                Command::SpansExported(unit) => backlog.mark_exported(*unit, store),
+                Command::SetTracing(false) => {
+                    if !backlog.is_empty() {
+                        tracing::warn!(group = %self.identity.shard, "spans are discarded, because the leader does not export them; give all nodes the same tracing settings");
+                    }
+                    backlog.mark_exported(unit, store);
+                }
+                _ => {}
             }
         }
     }
@@ -283,6 +293,7 @@ fn open_group(
     status.load(&store.at(layout.prefix(identity.shard)))?;
     let own = store.at(layout.prefix(identity.shard));
     parts.watch.quarantine.load(&own, store.committed())?;
+    parts.span_backlog.load(&own)?;
     let group = ShardGroup::open(identity, layout, store, &parts.engine);
     let mut group = group.map_err(MachineError::broken)?;
     for shard in group.each_mut() {
@@ -387,8 +398,6 @@ impl Machine for ShardMachine {
     ) -> Result<(), MachineError> {
         // They belong to the state that is being replaced, and a leader derives new ones from the snapshot.
         self.pending_actions.clear();
-        // The snapshot may hide the entries that reported their export.
-        self.parts.span_backlog.mark_exported(unit);
         self.parts.extent.begin_replacing();
         let mut store = self.group.store_mut().clone();
         store.replace(unit, pairs)?;

@@ -1,12 +1,21 @@
 //! The spans of programs that a replica has computed and that no leader is known to have exported.
+//!
+//! A leader reports an export by the last entry that it covers, so every replica that can lead must have all earlier
+//! spans. The backlog is therefore also in the store, through which it survives restarts and travels in snapshots. Spans
+//! that are exported before the store's next flush never reach the disk.
+
+mod records;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use cluster::action::SpanBatch;
+use cluster::store::{StateRead, StateStore, StoreError};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use vm::spans::EndedSpan;
 
+use self::records::Records;
 use crate::types::NodeId;
 
 /// The size of a backlog beyond which its oldest spans are dropped. That is about 120,000 ordinary spans, which
@@ -19,7 +28,9 @@ pub struct SpanBacklog(Mutex<Backlog>);
 
 #[derive(Debug, Default)]
 struct Backlog {
+    /// The spans that this node has not taken.
     batches: VecDeque<Pending>,
+    records: Records,
     bytes: usize,
     dropped: u64,
     /// The last entry whose spans a leader has exported.
@@ -29,7 +40,7 @@ struct Backlog {
 }
 
 /// The node that led a group when it logged an entry. After a failover, another node exports that entry's spans.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Leader {
     /// Its id.
     pub node: NodeId,
@@ -38,7 +49,7 @@ pub struct Leader {
 }
 
 /// Spans of one run, with the leader under which they ended.
-#[derive(Debug, PartialEq)]
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct LedBatch {
     /// The spans.
     pub batch: SpanBatch,
@@ -76,6 +87,15 @@ pub fn span_bytes(span: &EndedSpan) -> usize {
 }
 
 impl Backlog {
+    fn push(&mut self, unit: u64, batches: Vec<LedBatch>) {
+        self.last = unit;
+        for batch in batches {
+            let bytes = batch.batch.spans.iter().map(span_bytes).sum();
+            self.bytes += bytes;
+            self.batches.push_back(Pending { unit, bytes, batch });
+        }
+    }
+
     fn pop_if(&mut self, is_wanted: impl FnOnce(&mut Pending) -> bool) -> Option<Pending> {
         let pending = self.batches.pop_front_if(is_wanted)?;
         self.bytes -= pending.bytes;
@@ -84,27 +104,48 @@ impl Backlog {
 }
 
 impl SpanBacklog {
-    /// Adds the spans of an entry together, so that no chunk ends in the middle of an entry.
-    pub(crate) fn add(&self, unit: u64, leader: Option<&Leader>, batches: Vec<SpanBatch>) {
+    /// Replaces the backlog with the one in a store that has just been opened or installed.
+    pub(crate) fn load(&self, store: &dyn StateRead) -> Result<(), StoreError> {
+        let mut backlog = Backlog::default();
+        let records = Records::load(store, |unit, batches| backlog.push(unit, batches))?;
+        backlog.records = records;
+        let mut current = self.0.lock();
+        // Those who wait for earlier spans are done, unless the store still has them.
+        backlog.exported = match backlog.records.first_unit() {
+            Some(first) => first - 1,
+            None => current.last,
+        };
+        *current = backlog;
+        Ok(())
+    }
+
+    /// Adds the spans of an entry together, so that no chunk ends in the middle of an entry. Without a store, they are
+    /// only kept in memory.
+    pub(crate) fn add(
+        &self,
+        unit: u64,
+        batches: Vec<LedBatch>,
+        mut store: Option<&mut dyn StateStore>,
+    ) {
         let mut backlog = self.0.lock();
-        backlog.last = unit;
-        for batch in batches {
-            let bytes = batch.spans.iter().map(span_bytes).sum();
-            backlog.bytes += bytes;
-            let leader = leader.cloned();
-            let batch = LedBatch { batch, leader };
-            backlog.batches.push_back(Pending { unit, bytes, batch });
+        if let Some(store) = &mut store {
+            backlog.records.insert(*store, unit, &batches);
         }
+        backlog.push(unit, batches);
         while backlog.bytes > BYTES_MAX
             && let Some(oldest) = backlog.pop_if(|_| true)
         {
             backlog.dropped += oldest.batch.batch.spans.len() as u64;
+            if let Some(store) = &mut store {
+                backlog.records.remove_through(*store, oldest.unit);
+            }
         }
     }
 
     /// Forgets the spans of the entries up to `unit`, which a leader has exported or counted as dropped.
-    pub(crate) fn mark_exported(&self, unit: u64) {
+    pub(crate) fn mark_exported(&self, unit: u64, store: &mut dyn StateStore) {
         let mut backlog = self.0.lock();
+        backlog.records.remove_through(store, unit);
         backlog.exported = backlog.exported.max(unit);
         if backlog.batches.front().is_some_and(|it| it.unit <= unit) {
             backlog.dropped = 0;
@@ -112,7 +153,8 @@ impl SpanBacklog {
         while backlog.pop_if(|pending| pending.unit <= unit).is_some() {}
     }
 
-    /// Removes the spans of the oldest entries, until they have `bytes_min`.
+    /// Removes the spans of the oldest entries, until they have `bytes_min`. The chunk is empty if only the report of an
+    /// earlier one is missing.
     pub(crate) fn take(&self, bytes_min: usize) -> Option<Chunk> {
         let mut backlog = self.0.lock();
         let (mut batches, mut bytes, mut unit) = (Vec::new(), 0, 0);
@@ -124,7 +166,7 @@ impl SpanBacklog {
             unit = backlog.last;
         }
         let dropped = std::mem::take(&mut backlog.dropped);
-        (!batches.is_empty() || dropped > 0).then_some(Chunk {
+        (backlog.exported < unit || dropped > 0).then_some(Chunk {
             batches,
             unit,
             dropped,
@@ -144,12 +186,19 @@ impl SpanBacklog {
 
 #[cfg(test)]
 mod tests {
+    use cluster::store::memory::{FlushMode, MemoryStores};
+    use cluster::store::{GroupId, StoreProvider};
     use transport::{Address, Namespace, RunId};
-    use vm::spans::{Ending, Operation, Span, SpanContext, Trace};
+    use vm::spans::{Ending, Operation, Span, SpanContext, SpanError, Trace};
 
     use super::*;
 
-    fn batch(spans: usize) -> SpanBatch {
+    fn empty_store() -> Box<dyn StateStore> {
+        let stores = MemoryStores::new(FlushMode::EveryUnits(1));
+        stores.open(GroupId(1)).unwrap()
+    }
+
+    fn batch(spans: usize) -> LedBatch {
         let trace = Trace {
             id: [1; 16],
             is_external: false,
@@ -171,36 +220,61 @@ mod tests {
             error: None,
             record: None,
         };
-        SpanBatch {
+        let batch = SpanBatch {
             instance: Address::instance(Namespace::default(), "A", "1").unwrap(),
             worker: "A".to_owned(),
             run: RunId([1; 16]),
             spans: vec![span; spans],
+        };
+        LedBatch {
+            batch,
+            leader: None,
         }
     }
 
     #[test]
-    fn a_new_leader_exports_only_what_the_old_one_has_not() {
-        let follower = SpanBacklog::default();
-        follower.add(3, None, vec![batch(1)]);
-        follower.add(5, None, vec![batch(2), batch(3)]);
-        follower.add(6, None, vec![batch(4)]);
-        follower.mark_exported(3);
-        let is_done = follower.progress();
-        let taken = follower.take(1).unwrap().batches.into_iter();
-        assert!(taken.map(|it| it.batch).eq([batch(2), batch(3)]));
-        assert_eq!(follower.take(1).unwrap().unit, 6);
-        assert!(follower.take(1).is_none() && !is_done());
-        follower.mark_exported(6);
-        assert!(is_done());
+    fn a_restarted_leader_exports_exactly_what_its_predecessor_has_not() {
+        let (follower, mut store) = (SpanBacklog::default(), empty_store());
+        follower.add(3, vec![batch(1)], Some(&mut *store));
+        follower.add(5, vec![batch(2), batch(3)], Some(&mut *store));
+        follower.add(6, vec![batch(4)], Some(&mut *store));
+        follower.mark_exported(3, &mut *store);
+
+        let leader = SpanBacklog::default();
+        leader.load(&*store).unwrap();
+        let is_done = leader.progress();
+        assert_eq!(leader.take(1).unwrap().batches, [batch(2), batch(3)]);
+        assert_eq!(leader.take(1).unwrap().batches, [batch(4)]);
+        let repeated_report = leader.take(1).unwrap();
+        assert!(repeated_report.batches.is_empty() && repeated_report.unit == 6 && !is_done());
+        leader.mark_exported(6, &mut *store);
+        assert!(is_done() && leader.take(1).is_none());
+        assert_eq!(store.scan(&[0], None, 1).unwrap(), []);
     }
 
     #[test]
-    fn a_full_backlog_counts_what_it_drops() {
-        let backlog = SpanBacklog::default();
-        (1..=200).for_each(|unit| backlog.add(unit, None, vec![batch(1000)]));
+    fn an_entry_can_have_more_spans_than_fit_into_a_value() {
+        let mut large = batch(9000);
+        let error = SpanError::new("E", &"x".repeat(2000), "");
+        (large.batch.spans.iter_mut()).for_each(|span| span.error = Some(error.clone()));
+        let (backlog, mut store) = (SpanBacklog::default(), empty_store());
+        backlog.add(1, vec![large], Some(&mut *store));
+        store.commit(1).unwrap();
+        let before = backlog.take(1).unwrap().batches;
+        backlog.load(&*store).unwrap();
+        assert!(backlog.take(1).unwrap().batches == before);
+    }
+
+    #[test]
+    fn a_full_backlog_counts_what_it_drops_and_deletes_it() {
+        let (backlog, mut store) = (SpanBacklog::default(), empty_store());
+        (1..=200).for_each(|unit| backlog.add(unit, vec![batch(1000)], Some(&mut *store)));
         let chunk = backlog.take(usize::MAX).unwrap();
         assert!(chunk.dropped > 0);
         assert_eq!(chunk.dropped + 1000 * chunk.batches.len() as u64, 200_000);
+        assert_eq!(
+            store.scan(&[0], None, 200).unwrap().len(),
+            chunk.batches.len()
+        );
     }
 }

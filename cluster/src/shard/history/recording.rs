@@ -17,6 +17,7 @@ use crate::record::{
     DeadLetter, Failure, HistoryRecord, InstanceRecord, MessageFate, MessageRecord, OutputRecord,
     ReplyRecord, StepDetails, StoredMessage, TurnInput, TurnOutcome,
 };
+use crate::shard::history::erasures::delivery_key;
 use crate::shard::history::frames::remove_frame;
 use crate::shard::runs::stored_input::restore_input;
 use crate::shard::state::cache::Instance;
@@ -80,6 +81,11 @@ impl Records {
         }
         self.store
             .put(&keys::history(record.slot, record.step), bytes);
+        if self.semantics.erases_everywhere()
+            && let Some(key) = delivery_key(record, record.step, &history.input)
+        {
+            self.store.put(&key, keys::encode_record(&record.address));
+        }
         let applied = StoredMessage::Applied(record.address.clone(), record.step);
         self.store.put(
             &keys::message(trigger.stamp.id),
@@ -424,6 +430,11 @@ pub(in crate::shard) fn remove_oldest_step(
         }
         meta.history_bytes = meta.history_bytes.saturating_sub(step_bytes(&bytes));
         store.delete(&keys::message(history.stamp.id));
+        if history.details.semantics.end().erases_everywhere()
+            && let Some(key) = delivery_key(record, number, &history.input)
+        {
+            store.delete(&key);
+        }
         store.delete(&key);
     }
     Ok(())

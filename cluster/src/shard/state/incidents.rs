@@ -13,7 +13,8 @@ use crate::record::{
 };
 use crate::shard::{Records, ShardError};
 
-/// The number of groups of each kind to which one instance can belong. Further ones replace the oldest.
+/// The number of groups of each kind to which one instance can belong. Further ones replace the oldest, except
+/// for unresolved side effects, which the lines of the instance's programs limit.
 const INCIDENTS_MAX: usize = 16;
 
 #[derive(Serialize, Deserialize)]
@@ -177,7 +178,10 @@ impl Records {
         let run_number = same.map_or(record.run_number, |at| incidents[at].run_number);
         let mut of_kind =
             (0..incidents.len()).filter(|at| incidents[*at].problem.0.kind == group.kind);
-        if let Some(at) = same.or_else(|| of_kind.nth_back(INCIDENTS_MAX - 1)) {
+        let is_kept =
+            group.kind == ProblemKind::Unresolved && self.semantics.keeps_unresolved_groups();
+        let oldest = of_kind.nth_back(INCIDENTS_MAX - 1).filter(|_| !is_kept);
+        if let Some(at) = same.or(oldest) {
             self.index.leave_group(
                 &mut *self.store,
                 &record.address,

@@ -3,6 +3,8 @@
 //! A run writes one with the message `{ id, value, keep }`, and reads it with the call `{ id }`. The reply is an input
 //! like any other, so history replays without the store. Each result has a timer that removes it.
 //!
+//! If the message has `remembers`, a completed step then leaves a mark for as long as its instance exists.
+//!
 //! The keys of a step derive from the `generation` in its value, which remains as its round when the value is removed.
 
 use serde::{Deserialize, Serialize};
@@ -16,6 +18,9 @@ use crate::shard::state::rounds::Work;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{ShardError, Workers};
 use crate::store::prefix_end;
+
+/// The interval at which a mark is removed if its instance is gone.
+const MARK_REVIEW_MS: u64 = 90 * 24 * 60 * 60 * 1000;
 
 #[derive(Serialize, Deserialize)]
 struct StepResult {
@@ -37,6 +42,28 @@ impl StepResult {
         let has_result = field("result").is_some_and(|result| !result.is_nullish());
         let is_lost = field("isLost") == Some(&Data::from(true));
         (generation, has_result || is_lost)
+    }
+
+    /// Returns the message that replaces this one when it expires, unless the step can be forgotten.
+    fn mark(&self, generation: u64) -> Option<Body> {
+        let message = self.message.data().ok()?.to_plain();
+        if message.property("value")?.property("completedAt").is_some() {
+            return Some(self.message.clone());
+        }
+        let is_remembered = message.property("remembers") == Some(&Data::from(true));
+        let (_, has_completed) = self.progress();
+        let &Data::Number(keep_ms) = message.property("keep")? else {
+            return None;
+        };
+        let value = Data::object_from([
+            ("generation", Data::Number(generation as f64)),
+            (
+                "completedAt",
+                Data::Number(self.expires_ms as f64 - keep_ms),
+            ),
+        ]);
+        let mark = Data::object_from([("value", value.ok()?)]).ok()?;
+        (is_remembered && has_completed).then(|| Body::from_data(mark))
     }
 }
 
@@ -89,12 +116,15 @@ impl Workers {
             return Ok(());
         }
         self.remove_step_result(owner, id)?;
-        let Some(&Data::Number(keep_ms)) = request.property("keep") else {
-            return Ok(());
-        };
+        if let Some(&Data::Number(keep_ms)) = request.property("keep") {
+            self.store_step_result(owner, id, message.with_span(None), keep_ms as u64);
+        }
+        Ok(())
+    }
+
+    fn store_step_result(&mut self, owner: &Address, id: [u64; 2], message: Body, keep_ms: u64) {
         let records = &mut self.routing.records;
-        let expires_ms = records.now_ms.saturating_add(keep_ms as u64);
-        let message = message.with_span(None);
+        let expires_ms = records.now_ms.saturating_add(keep_ms);
         let bytes = keys::encode_record(&StepResult {
             id,
             expires_ms,
@@ -114,7 +144,6 @@ impl Workers {
             expires_ms,
             owner,
         );
-        Ok(())
     }
 
     fn step_result(&self, owner: &Address, id: [u64; 2]) -> Result<Option<StepResult>, ShardError> {
@@ -133,7 +162,21 @@ impl Workers {
         };
         // The next execution of a step that has not completed is a retry, which needs the same keys.
         let (generation, has_completed) = stored.progress();
-        self.forget_step(owner, id, generation.saturating_add(has_completed.into()))
+        let next_round = generation.saturating_add(has_completed.into());
+        match stored.mark(next_round) {
+            Some(mark) if self.exists(owner)? => {
+                self.remove_step_result(owner, id)?;
+                self.store_step_result(owner, id, mark, MARK_REVIEW_MS);
+                Ok(())
+            }
+            _ => self.forget_step(owner, id, next_round),
+        }
+    }
+
+    fn exists(&mut self, address: &Address) -> Result<bool, ShardError> {
+        let taken = self.take(address)?;
+        let restored = taken.map(|(handle, instance)| self.cache.put(handle, instance));
+        Ok(restored.is_some())
     }
 
     fn forget_step(

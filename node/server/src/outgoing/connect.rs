@@ -121,6 +121,10 @@ impl Connector {
         target: &Uri,
         parent: Option<&TraceContext>,
     ) -> Result<Connection, HttpError> {
+        if self.proxies.lacks_proxy_for(target) {
+            let problem = "the node's proxy is not an HTTP proxy; set `https_proxy` and `http_proxy`, or list the host in `no_proxy`";
+            return Err(HttpError::Unreachable(problem.to_owned()));
+        }
         let Some(proxy) = self.proxies.select(target) else {
             let stream = connect(target, self.addresses, parent).await?;
             let secured = self

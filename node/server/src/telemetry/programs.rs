@@ -145,10 +145,6 @@ impl ProgramSpanSink for OtlpSink {
         );
     }
 
-    fn is_failing(&self) -> bool {
-        self.queue.is_failing()
-    }
-
     fn flush_spans(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             self.queue.flush().await;

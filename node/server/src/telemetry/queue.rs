@@ -130,10 +130,6 @@ impl<T: Send + 'static> Queue<T> {
         }
     }
 
-    pub(super) fn is_failing(&self) -> bool {
-        self.counts.is_failing.load(Ordering::Relaxed)
-    }
-
     pub(super) fn is_closing(&self) -> bool {
         *self.is_closing.borrow()
     }

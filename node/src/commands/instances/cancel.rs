@@ -18,6 +18,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
     let path = instance_path(&arguments.instance.instance);
     let client = Client::new(&arguments.instance.client);
+    if !arguments.yes
+        && let Ok(view) = client.get(&path)
+    {
+        super::kill::confirm_daemon_loss(&client, &view)?;
+    }
     let accepted: Accepted = client.delete(&format!("{path}?undo=true"))?;
     let mut view: InstanceView = client.get(&path)?;
     if view.survives_cancel && !has_ended(&view) {

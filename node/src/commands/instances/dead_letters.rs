@@ -1,7 +1,7 @@
 //! `troupe dead-letters`: lists, shows, retries and discards dead letters. Each is identified by shard and number, such
 //! as `3/17`.
 
-use api::{DeadLetterFilter, DeadLetterPage, DeadLettersResult};
+use api::{DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLettersResult};
 use serde_json::Value;
 
 use crate::arguments::{
@@ -9,6 +9,7 @@ use crate::arguments::{
     DeadLettersCommand, Output,
 };
 use crate::client::{Client, segment};
+use crate::commands::confirmation;
 use crate::output;
 use crate::timestamps;
 
@@ -33,8 +34,12 @@ pub(in crate::commands) fn run(command: &DeadLettersCommand) -> anyhow::Result<(
             }
         }
         DeadLettersCommand::Show(arguments) => show(arguments),
-        DeadLettersCommand::Retry(arguments) => retry_or_discard(arguments, "retry", "resent"),
+        DeadLettersCommand::Retry(arguments) => {
+            confirm_retry(arguments)?;
+            retry_or_discard(arguments, "retry", "resent")
+        }
         DeadLettersCommand::Discard(arguments) => {
+            confirm_discard(arguments)?;
             retry_or_discard(arguments, "discard", "discarded")
         }
     }
@@ -81,6 +86,50 @@ fn filter(which: &DeadLetterFilterArguments) -> anyhow::Result<DeadLetterFilter>
         since_ms: time(&which.since)?,
         before_ms: time(&which.before)?,
     })
+}
+
+fn selected(arguments: &DeadLettersArguments) -> anyhow::Result<Vec<DeadLetterView>> {
+    let Some(letter) = &arguments.letter else {
+        let filter = filter(&arguments.which)?;
+        filter.require_conditions().map_err(anyhow::Error::msg)?;
+        return Ok(page(&arguments.client, &arguments.which, 0, usize::MAX)?.dead_letters);
+    };
+    let client = Client::new(&arguments.client);
+    Ok(vec![client.get(&format!("/dead-letters/{letter}"))?])
+}
+
+fn confirm_retry(arguments: &DeadLettersArguments) -> anyhow::Result<()> {
+    if arguments.yes {
+        return Ok(());
+    }
+    let mut doubtful = selected(arguments)?;
+    doubtful.retain(|letter| letter.may_repeat);
+    let Some(first) = doubtful.first() else {
+        return Ok(());
+    };
+    let consequence = format!(
+        "this resends {}, such as {} to {}, that the service may have performed and may not recognize",
+        output::count(doubtful.len(), "request"),
+        first.name(),
+        first.to
+    );
+    confirmation::ask(
+        &consequence,
+        "check at the service, and discard the letters of those that it has performed",
+    )
+}
+
+fn confirm_discard(arguments: &DeadLettersArguments) -> anyhow::Result<()> {
+    if arguments.yes || arguments.letter.is_some() {
+        return Ok(());
+    }
+    match selected(arguments)?.len() {
+        0 => Ok(()),
+        count => confirmation::ask(
+            &format!("this deletes {}", output::count(count, "dead letter")),
+            "`troupe dead-letters list` with the same filter shows them",
+        ),
+    }
 }
 
 /// Retries or discards one dead letter, or all that match the filter.

@@ -4,6 +4,7 @@ use api::{Erasure, Problem};
 
 use crate::arguments::{EraseArguments, Output};
 use crate::client::{Client, instance_path};
+use crate::commands::confirmation;
 use crate::output;
 
 pub(in crate::commands) fn run(arguments: &EraseArguments) -> anyhow::Result<()> {
@@ -20,7 +21,11 @@ pub(in crate::commands) fn run(arguments: &EraseArguments) -> anyhow::Result<()>
             path.push_str(parameter);
         }
     }
-    let erased = Client::for_migration(&target.client).post(&path, &(), None);
+    let client = Client::for_migration(&target.client);
+    if arguments.copies && !arguments.dry_run && !arguments.yes {
+        confirm_copies(&client.post(&format!("{path}&dry_run=true"), &(), None)?)?;
+    }
+    let erased = client.post(&path, &(), None);
     let erased: Erasure = erased.map_err(|mut error| {
         if let Some(problem) = error
             .downcast_mut::<Problem>()
@@ -39,6 +44,18 @@ pub(in crate::commands) fn run(arguments: &EraseArguments) -> anyhow::Result<()>
     output::line(&summary(arguments, &erased));
     print_copies(arguments, &erased);
     Ok(())
+}
+
+fn confirm_copies(preview: &Erasure) -> anyhow::Result<()> {
+    if preview.children.is_empty() && preview.recipients.is_empty() {
+        return Ok(());
+    }
+    let consequence = format!(
+        "this also erases {}, and the whole history of {}",
+        output::count(preview.children.len(), "descendant"),
+        output::count(preview.recipients.len(), "recipient")
+    );
+    confirmation::ask(&consequence, "--dry-run lists them")
 }
 
 fn summary(arguments: &EraseArguments, erased: &Erasure) -> String {

@@ -1,11 +1,11 @@
 //! `troupe kill`: terminates an instance without undoing anything. Messages in its mailbox start the next run or become
 //! dead letters.
 
-use api::{Accepted, InstanceView, Problem, TerminationView, WorkerModel};
+use api::{Accepted, DeployedWorkerView, InstanceView, Problem, TerminationView, WorkerModel};
 
 use super::all_instances;
 use crate::arguments::{InstanceArguments, KillArguments, Output};
-use crate::client::{Client, instance_path};
+use crate::client::{Client, instance_path, segment};
 use crate::commands::confirmation;
 use crate::output;
 
@@ -20,12 +20,8 @@ pub(in crate::commands) fn run(
             &consequence,
             "`troupe pause --all` stops them without a loss",
         )?;
-    } else if !yes && is_running_actor(arguments) {
-        let consequence = format!("this discards the fields and schedules of the actor {name}");
-        confirmation::ask(
-            &consequence,
-            "`troupe cancel` ends its running methods and keeps them",
-        )?;
+    } else if !yes {
+        confirm_loss(arguments)?;
     }
     if target.all {
         all_instances::kill(arguments)
@@ -34,12 +30,43 @@ pub(in crate::commands) fn run(
     }
 }
 
-/// An instance that the client may not read counts as one. The request to kill reports any other error.
-fn is_running_actor(arguments: &InstanceArguments) -> bool {
-    match Client::new(&arguments.client).get::<InstanceView>(&instance_path(&arguments.instance)) {
-        Ok(view) => view.model == Some(WorkerModel::Actor) && view.ended_ms.is_none(),
+/// Asks if the next message would find an instance without its state. The request to kill reports any other error.
+fn confirm_loss(arguments: &InstanceArguments) -> anyhow::Result<()> {
+    let (client, name) = (Client::new(&arguments.client), &arguments.instance);
+    let is_actor = match client.get::<InstanceView>(&instance_path(name)) {
+        Ok(view) if view.model == Some(WorkerModel::Actor) => view.ended_ms.is_none(),
+        Ok(view) => return confirm_daemon_loss(&client, &view),
+        // It may be an actor.
         Err(error) => (error.downcast_ref::<Problem>()).is_some_and(|it| it.status == 403),
+    };
+    if !is_actor {
+        return Ok(());
     }
+    confirmation::ask(
+        &format!("this discards the fields and schedules of the actor {name}"),
+        "`troupe cancel` ends its running methods and keeps them",
+    )
+}
+
+/// Asks before the end of a daemon tree discards its state.
+pub(super) fn confirm_daemon_loss(client: &Client, view: &InstanceView) -> anyhow::Result<()> {
+    let has_state =
+        view.model == Some(WorkerModel::Tree) && view.ended_ms.is_none() && !view.state.is_empty();
+    let is_daemon = || {
+        let deployed =
+            client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(&view.name)));
+        deployed.is_ok_and(|it| it.worker.daemon)
+    };
+    if !(has_state && is_daemon()) {
+        return Ok(());
+    }
+    confirmation::ask(
+        &format!(
+            "this discards the state of the daemon {}/{}",
+            view.name, view.key
+        ),
+        "`troupe restart` keeps its named states, and `troupe pause` stops it without a loss",
+    )
 }
 
 fn kill(arguments: &InstanceArguments) -> anyhow::Result<()> {

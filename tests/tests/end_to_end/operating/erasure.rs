@@ -150,8 +150,13 @@ fn erased_data_leaves_every_file_by_itself_also_on_an_absent_node() {
     erase(&["--dry-run"])
         .expect_code(0)
         .prints(&["Letter/", "Calendar/north"]);
-    erase(&["--copies"]).expect_code(1).reports(&["E-running"]);
     erase(&["--copies", "--force"])
+        .expect_code(1)
+        .reports(&["1 descendant", "--yes"]);
+    erase(&["--copies", "--yes"])
+        .expect_code(1)
+        .reports(&["E-running"]);
+    erase(&["--copies", "--force", "--yes"])
         .expect_code(0)
         .prints(&["killed and erased Patient/ann", "erased its children"]);
     cluster.nodes[2].restart();
@@ -178,6 +183,42 @@ fn erased_data_leaves_every_file_by_itself_also_on_an_absent_node() {
 }
 
 #[test]
+fn subscribers_and_the_receivers_of_a_tree_are_recipients() {
+    let cluster = Cluster::single(&Options::default());
+    let readers = "
+        import { waitForValue } from 'troupe';
+        export const Reminder = workflow(async id => {
+          await waitForValue(queryOf(Patient, id, 'diagnosis'), Boolean);
+        });
+        export const Review = workflow(async id => { await waitForValue(Chart(id), Boolean); });";
+    let trees = "
+        export const Inbox = act(() => whileLoop(() => waitFor(m => true)), { daemon: true });
+        export const Form = act((self, { config }) => send(worker('Inbox', 'desk'), { text: config.text }));";
+    open_clinic(&cluster);
+    cluster.deploy(&[("clinic.js", &[CLINIC, readers].concat())]);
+    cluster.deploy(&[("form.js", trees)]);
+    let url = cluster.nodes[0].url();
+    let run = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat()).expect_code(0);
+    let form = json!({ "text": ERASED }).to_string();
+    for reader in ["Reminder", "Review"] {
+        run(&[
+            "start", reader, "--key", "1", "--input", "\"ann\"", "--wait", "end",
+        ]);
+    }
+    run(&[
+        "start", "Form", "--key", "1", "--input", &form, "--wait", "end",
+    ]);
+    let recipients = ["Reminder/1", "Review/1", "Inbox/desk"];
+    let has_copy = |it: &str| run(&["history", it, "-o", "json"]).stdout.contains(ERASED);
+    until("the copies", TIMEOUT, || {
+        recipients.into_iter().all(has_copy).then_some(())
+    });
+    run(&["erase", "Patient/ann", "--copies", "--force", "--yes"]).prints(&recipients[..2]);
+    run(&["erase", "Form/1", "--copies", "--yes"]).prints(&recipients[2..]);
+    assert!(!recipients.into_iter().any(has_copy));
+}
+
+#[test]
 fn a_restore_repeats_only_the_erasures_after_its_backup() {
     let mut cluster = Cluster::single(&Options::default());
     let directory = tempfile::tempdir().unwrap();
@@ -190,7 +231,7 @@ fn a_restore_repeats_only_the_erasures_after_its_backup() {
     run(&["erase", "Patient/bob"]).expect_code(1);
     open_clinic(&cluster);
     run(&["backup", "--to", &old]).expect_code(0);
-    run(&["erase", "Patient/ann", "--copies", "--force"]).expect_code(0);
+    run(&["erase", "Patient/ann", "--copies", "--force", "--yes"]).expect_code(0);
     let exported = run(&["cluster", "erasures"]).expect_code(0);
     assert!(!exported.stdout.contains("ann"));
     std::fs::write(&list, &exported.stdout).unwrap();

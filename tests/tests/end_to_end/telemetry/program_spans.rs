@@ -1,5 +1,8 @@
 //! Tests the spans of programs in a real Jaeger: their names and nesting, through failover, migration and suspension.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 use tests::services::{HttpServer, Jaeger, RecordedRequest, Span, Trace, packages};
@@ -171,6 +174,45 @@ fn a_saga_is_one_tree_through_the_loss_of_its_leader() {
     assert_outline(&jaeger, confirmation, "send Traveller\n  Traveller.confirm");
     cluster.nodes[leader].restart();
     cluster.await_equal_replicas(TIMEOUT);
+}
+
+#[test]
+fn spans_outlast_an_outage_of_the_collector_in_which_every_node_restarts() {
+    let is_available = Arc::new(AtomicBool::new(false));
+    let accepted = Arc::new(Mutex::new(String::new()));
+    let (is_up, received) = (Arc::clone(&is_available), Arc::clone(&accepted));
+    let collector = HttpServer::start(move |request| {
+        let status = if is_up.load(Ordering::SeqCst) {
+            received.lock().unwrap().push_str(&request.body);
+            "200 OK"
+        } else {
+            "503 Service Unavailable"
+        };
+        Some(format!(
+            "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+        ))
+    });
+    let options = Options {
+        otlp: Some(format!("http://{}/v1/traces", collector.host())),
+        ..Options::default()
+    };
+    let mut cluster = Cluster::start(3, &options);
+    let source = r#"
+        import { FinalError, workflow } from "troupe";
+        export const Order = workflow(async () => { throw new FinalError("the shelf is empty"); });"#;
+    cluster.deploy(&[("order.js", source)]);
+    start(&cluster, "Order");
+    cluster.await_equal_replicas(TIMEOUT);
+    // A clean stop flushes the state, so no replica computes the span again.
+    for node in &mut cluster.nodes {
+        node.stop();
+        node.start();
+        node.await_ready();
+    }
+    is_available.store(true, Ordering::SeqCst);
+    until("the span of the run", TIMEOUT, || {
+        (accepted.lock().unwrap().contains("the shelf is empty")).then_some(())
+    });
 }
 
 fn decline(_: &RecordedRequest) -> Option<String> {

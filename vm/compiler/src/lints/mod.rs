@@ -80,7 +80,7 @@ pub(crate) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
 }
 
 /// The lints that predict a wrong result, a leak or a certain failure.
-const REFUSED: [ErrorCode; 12] = [
+const REFUSED: [ErrorCode; 13] = [
     codes::FIXED_ZONE,
     codes::UNKNOWN_STATE,
     codes::INEXACT_NUMBER,
@@ -93,6 +93,7 @@ const REFUSED: [ErrorCode; 12] = [
     codes::RANDOM_KEY,
     codes::SECRET_MAY_BE_USED,
     codes::TIMESTAMP_AS_DURATION,
+    codes::LOST_ERROR_CLASS,
 ];
 
 /// Turns the lints that predict a wrong result into errors. They remain lints, so that `troupe-ignore` can lift them.

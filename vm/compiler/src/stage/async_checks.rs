@@ -19,11 +19,13 @@ pub(super) fn outline_workers<'p>(
 ) {
     let workers = specs.iter().map(|spec| {
         let tasks = spec.tasks.as_ref();
+        let class = tasks.and_then(|tasks| tasks.class.as_ref());
         Worker {
             name: spec.name.clone(),
             span: spec.span,
             body: tasks.and_then(|_| function_span(machine, &spec.factory)),
-            handlers: tasks.and_then(|tasks| Some(tasks.class.as_ref()?.handlers.clone())),
+            handlers: class.map(|it| it.handlers.clone()),
+            getters: class.map(|it| it.getters.clone()).unwrap_or_default(),
             is_daemon: spec.options.daemon,
             is_exported: spec.exported,
         }

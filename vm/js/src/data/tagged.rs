@@ -151,21 +151,38 @@ impl Data {
     /// rejects become arrays or strings, for display.
     #[must_use]
     pub fn to_plain(&self) -> Data {
+        self.untagged(Losses::Replace)
+    }
+
+    /// Like [`Data::to_plain`], but keeps NaN, infinities and invalid dates, for a command tree to compute with.
+    #[must_use]
+    pub fn to_plain_without_loss(&self) -> Data {
+        self.untagged(Losses::Keep)
+    }
+
+    fn untagged(&self, losses: Losses) -> Data {
         if !self.has_tags() {
             return self.clone();
         }
+        let is_kept = losses == Losses::Keep;
         let plain = match (self.as_tagged(), self) {
             (Some((Tag::Number, [text])), _) if *text == Data::from("-0") => Ok(Data::Number(0.0)),
+            (Some((Tag::Number, [Data::Text(text)])), _) if is_kept => {
+                Ok(Data::from(text.to_string().parse().unwrap_or(f64::NAN)))
+            }
+            (Some((Tag::Date, [Data::Null])), _) if is_kept => Ok(Data::Date(f64::NAN)),
             (Some((Tag::Undefined | Tag::Number, _)), _) => Ok(Data::Null),
             (Some((Tag::Date, [Data::Number(time)])), _) => {
                 Ok(crate::text::date::iso_time(*time).map_or(Data::Null, Data::text))
             }
             (Some((Tag::Map | Tag::Set, _)) | None, Data::Array(array)) => {
-                Data::array(array.items().iter().map(Data::to_plain).collect())
+                Data::array(array.items().iter().map(|it| it.untagged(losses)).collect())
             }
-            (Some((_, [first, ..])), _) => Ok(first.to_plain()),
-            (_, Data::Object(object)) => Data::object(plain_table(object.properties())),
-            (_, Data::Error(error)) => Data::error(error.kind, plain_table(error.properties())),
+            (Some((_, [first, ..])), _) => Ok(first.untagged(losses)),
+            (_, Data::Object(object)) => Data::object(plain_table(object.properties(), losses)),
+            (_, Data::Error(error)) => {
+                Data::error(error.kind, plain_table(error.properties(), losses))
+            }
             _ => Ok(Data::Null),
         };
         plain.expect("the plain form is no deeper than the value")
@@ -217,7 +234,7 @@ impl Data {
         match self.as_tagged() {
             Some((Tag::Error, [fields, _])) => fields.loss(),
             Some(_) => self.own_loss(),
-            None => self.find_in_parts(Data::loss),
+            None => self.own_loss().or_else(|| self.find_in_parts(Data::loss)),
         }
     }
 
@@ -246,9 +263,16 @@ impl Data {
     }
 }
 
-fn plain_table(properties: &PropertyTable<Data>) -> PropertyTable<Data> {
+/// What becomes of the numbers and dates that JSON replaces with `null`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Losses {
+    Replace,
+    Keep,
+}
+
+fn plain_table(properties: &PropertyTable<Data>, losses: Losses) -> PropertyTable<Data> {
     let present = properties.iter().filter(|(_, value)| !value.is_omitted());
     present
-        .map(|(name, value)| (name.clone(), value.to_plain()))
+        .map(|(name, value)| (name.clone(), value.untagged(losses)))
         .collect()
 }

@@ -21,8 +21,8 @@ use js::error::{ScriptError, Trap};
 use js::image::layout::{promise, wait};
 use js::image::{Class, HeapNode, Slot};
 use js::limits::WAITS_MAX;
-use js::machine::is_truthy;
 use js::machine::standard::Completion;
+use js::machine::{Machine, is_truthy};
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn receive(&mut self, predicate: Value<'p>, options: Value<'p>) -> Completion<'p> {
@@ -270,7 +270,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    /// Calls a predicate and discards what it changes. An error in it undoes the turn.
+    /// Calls a predicate and discards what it changes, such as the caches of packages. An error in it undoes the turn.
     pub(super) fn test(
         &mut self,
         predicate: Value<'p>,
@@ -285,13 +285,20 @@ impl<'p> Scheduler<'_, 'p> {
         if !self.machine.scan_copy(0) {
             return Ok(false);
         }
+        let call = |machine: &mut Machine<'p>| match machine.call(&predicate, arguments) {
+            Ok(result) if machine.node_of(&result, Class::Promise).is_some() => Err(
+                ScriptError::new(codes::BAD_ARGUMENT, "a predicate cannot return a promise"),
+            ),
+            Ok(result) => Ok(is_truthy(&result)),
+            Err(trap) => Err(machine.script_error(trap)),
+        };
+        if !self.machine.state.is_strict {
+            return self.machine.without_effects(call);
+        }
         self.machine
-            .without_effects(|machine| match machine.call(&predicate, arguments) {
-                Ok(result) if machine.node_of(&result, Class::Promise).is_some() => Err(
-                    ScriptError::new(codes::BAD_ARGUMENT, "a predicate cannot return a promise"),
-                ),
-                Ok(result) => Ok(is_truthy(&result)),
-                Err(trap) => Err(machine.script_error(trap)),
+            .without_effects(|machine| match machine.find_own_write(call) {
+                (Ok(_), Some(write)) => Err(machine.script_error(write)),
+                (result, _) => result,
             })
     }
 

@@ -24,7 +24,7 @@ impl Run<'_> {
         let target = self.evaluate(target)?;
         let to = self.target(&target, "call")?;
         let value = self.evaluate(message)?;
-        let explicit = self.explicit_key(message)?;
+        let explicit = self.explicit_key(&to, message)?;
         let body = self.normalise(&value)?;
         let message = self.with_own_secrets(&to, body, || self.inputs_of(message))?;
         let timeout_ms = self.timeout_ms(timeout)?;

@@ -25,12 +25,20 @@ impl Run<'_> {
     /// Returns the idempotency key from a message's `key` option.
     pub(super) fn explicit_key(
         &mut self,
+        to: &Target,
         message: OperandIndex,
     ) -> Result<Option<StepKey>, ScriptError> {
         let definition = self.definition;
         let Some(key) = definition.code.message_parts(message).key else {
             return Ok(None);
         };
+        if definition.is_strict(self.semantics)
+            && let Target::Address(to) = to
+            && (to.key.is_some() || self.program.worker(&to.name).is_some())
+        {
+            let message = format!("only a service honours the option `key`, but {to} is a worker");
+            return Err(self.at_command(ScriptError::new(codes::BAD_OPTION, message)));
+        }
         let value = self.evaluate(key)?;
         let key = self.key(&value)?;
         Ok(Some(explicit_key(&self.identity.address, &key)))

@@ -22,7 +22,7 @@ impl<'a> Run<'a> {
         let target = self.evaluate(target)?;
         let to = self.target(&target, "send")?;
         let value = self.evaluate(message)?;
-        let explicit = self.explicit_key(message)?;
+        let explicit = self.explicit_key(&to, message)?;
         let body = self.normalise(&value)?;
         let message = self.with_own_secrets(&to, body, || self.inputs_of(message))?;
         self.count_send()?;

@@ -73,7 +73,8 @@ impl Run<'_> {
         let mut update = SourceUpdate::from_data(body);
         let rules = self.definition.tree_rules(self.semantics);
         if rules.is_some_and(|it| !it.preserves_values) {
-            update.current = update.current.map(as_json);
+            let is_strict = self.definition.is_strict(self.semantics);
+            update.current = update.current.map(|it| as_json(it, is_strict));
         }
         if matches!(self.branch().wait, Wait::Sources(_)) {
             return self.receive_source_update(id.number, update, version);
@@ -129,7 +130,7 @@ impl Run<'_> {
 }
 
 /// Converts the value of a source that preserves values, as a message from it would be converted.
-fn as_json(current: SourceValue) -> SourceValue {
+fn as_json(current: SourceValue, is_strict: bool) -> SourceValue {
     match current {
         SourceValue::Error(error) => SourceValue::Error(error.to_plain()),
         SourceValue::Value(value) if value.is_omitted() => SourceValue::Value(Data::Undefined),
@@ -137,6 +138,7 @@ fn as_json(current: SourceValue) -> SourceValue {
             Some(refusal) => {
                 SourceValue::Error(error_of(codes::NOT_A_MESSAGE, &refusal.to_string()))
             }
+            None if is_strict => SourceValue::Value(value.to_plain_without_loss()),
             None => SourceValue::Value(value.to_plain()),
         },
     }

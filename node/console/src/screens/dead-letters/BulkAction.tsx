@@ -18,7 +18,9 @@ import { LETTER_ACTIONS, type LetterAction, type LetterFilter, useLetterCounts }
 
 const GROUPS_SHOWN = 8;
 const EFFECTS = {
-  retry: "Each message is sent again, in its original order. One that fails again becomes a new dead letter.",
+  retry:
+    "Each message is sent again, in its original order. One that fails again becomes a new dead letter. " +
+    "A service may perform a request twice if it is older than 23 hours.",
   discard: "The messages are deleted permanently.",
 };
 

@@ -16,6 +16,8 @@ export const LETTER_ACTIONS = {
   discard: { label: "Discard", done: "Discarded", icon: Trash2 },
 };
 
+const MAY_REPEAT = "The service may have performed this request, and may not recognize it. Check there first.";
+
 /** Returns `SHARD/NUMBER`, which identifies a dead letter. */
 export function letterId({ shard, number }: Letter): string {
   return `${shard}/${number}`;
@@ -53,7 +55,11 @@ export function useLetterActions(
     command: troupe("dead-letters", action, id),
   });
   return {
-    retry: { ...common("retry"), onAction: () => retry.mutateAsync() },
+    retry: {
+      ...common("retry"),
+      onAction: () => retry.mutateAsync(),
+      confirm: letter.may_repeat ? { title: `Retry dead letter ${id}?`, body: MAY_REPEAT } : undefined,
+    },
     discard: {
       ...common("discard"),
       danger: true,

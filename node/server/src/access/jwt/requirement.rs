@@ -28,15 +28,18 @@ impl Requirement {
         let name = name.context("`jwt` needs `issuer`, the name of an `[issuer.…]`")?;
         let issuer = issuers.get(name);
         let issuer = issuer.with_context(|| format!("[issuer.{name}] is not defined"))?;
-        ensure!(
-            !claims.is_empty(),
-            "`jwt` needs a claim such as `sub`; otherwise every token from {name} would be accepted"
-        );
         let own = claims
             .remove("aud")
             .map(serde_json::from_value::<OneOrMore>);
         let own = own.transpose().ok();
         let own = own.context("`aud` must be a string or an array of strings")?;
+        // GitHub, Google and Kubernetes let any user request any audience.
+        ensure!(
+            !claims.is_empty(),
+            "`jwt` needs a claim such as `sub`, because `aud` can be requested by any user of {name}; to accept them \
+             all, add `iss = \"{}\"`",
+            issuer.url
+        );
         Ok(Requirement {
             issuer_url: issuer.url.clone(),
             audiences: own.map_or_else(|| issuer.audiences(), Vec::from),

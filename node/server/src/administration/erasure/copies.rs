@@ -4,20 +4,26 @@ use std::collections::BTreeSet;
 
 use api::Erasure;
 use cluster::command::{Erase, EraseStep};
-use transport::Address;
+use cluster::query::RecipientPage;
+use cluster::record::AddressHash;
+use futures::future::try_join_all;
+use transport::{Address, ShardId};
 use vm::Semantics;
 
 use super::total;
 use crate::administration::Administration;
 use crate::gateway::GatewayError;
-use crate::gateway::queries::Contacts;
+use crate::gateway::queries::{Contacts, Recipients};
+
+/// The number of senders in one query.
+const SENDERS_MAX: usize = 1000;
 
 /// The instances that have received data from an instance.
 #[derive(Debug, Default)]
 pub struct Copies {
     /// Its children. Each follows its parent.
     pub children: Vec<Address>,
-    /// The other instances that it has called, sent to or answered.
+    /// The other instances that it has called, sent to or answered, or that have subscribed to it.
     pub recipients: BTreeSet<Address>,
     /// Whether instances may be missing.
     pub is_partial: bool,
@@ -58,8 +64,49 @@ impl Administration {
             }
             pages.extend(page.next.map(|next| Contacts(owner, next)));
         }
+        let senders = family.iter().filter(|it| is_recursive || *it == target);
+        let recipients = self.recipients_of(senders.map(AddressHash::of).collect());
+        copies.recipients.extend(recipients.await?);
         copies.recipients.retain(|other| !family.contains(other));
         Ok(copies)
+    }
+
+    /// Finds the instances whose own history has data from the senders, directly or through reactive functions.
+    async fn recipients_of(
+        &self,
+        mut senders: Vec<AddressHash>,
+    ) -> Result<BTreeSet<Address>, GatewayError> {
+        let (mut recipients, mut functions) = (BTreeSet::new(), BTreeSet::new());
+        while !senders.is_empty() {
+            let batch = senders.split_off(senders.len().saturating_sub(SENDERS_MAX));
+            let reads = self
+                .gateway
+                .shards()
+                .into_iter()
+                .map(|it| self.pages_of(it, &batch));
+            for page in try_join_all(reads).await?.into_iter().flatten() {
+                recipients.extend(page.recipients);
+                let hashes = page.functions.iter().map(AddressHash::of);
+                senders.extend(hashes.filter(|function| functions.insert(*function)));
+            }
+        }
+        Ok(recipients)
+    }
+
+    async fn pages_of(
+        &self,
+        shard: ShardId,
+        senders: &[AddressHash],
+    ) -> Result<Vec<RecipientPage>, GatewayError> {
+        let mut pages = Vec::new();
+        let mut next = Some(Vec::new());
+        while let Some(cursor) = next {
+            let query = Recipients(senders.iter().copied().collect(), cursor);
+            let mut page = self.gateway.read(shard, query).await?;
+            next = page.next.take();
+            pages.push(page);
+        }
+        Ok(pages)
     }
 
     /// Ends the run of an instance that is about to be erased. Returns whether it has killed one.

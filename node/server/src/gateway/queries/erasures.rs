@@ -1,7 +1,9 @@
 //! Queries for erasures. They require `Semantics::erases_everywhere`.
 
-use cluster::query::{self, ContactPage};
-use cluster::record::ErasureRecord;
+use std::collections::BTreeSet;
+
+use cluster::query::{self, ContactPage, RecipientPage};
+use cluster::record::{AddressHash, ErasureRecord};
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
@@ -19,4 +21,12 @@ pub struct Erasures(pub Option<ErasureRecord>);
 
 query!(Erasures -> Vec<ErasureRecord>, tags(291, 291), |this, _, reader| {
     query::erasures(reader, this.0.as_ref())
+});
+
+/// Queries the instances whose own history has data from these senders, from a cursor on.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Recipients(pub BTreeSet<AddressHash>, pub Vec<u8>);
+
+query!(Recipients -> RecipientPage, tags(292, 292), long, |this, _, reader| {
+    query::recipients(reader, &this.0, &this.1)
 });

@@ -70,7 +70,7 @@ use migration_check::MigrationTarget;
 pub use details::{
     Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, Resumable, SendTimes,
 };
-pub use erasures::{Contacts, Erasures};
+pub use erasures::{Contacts, Erasures, Recipients};
 pub use flow::{CountWaits, Missed, Started, Suspects, WaitsFor};
 pub use migration_check::CheckMigration;
 pub use programs::{

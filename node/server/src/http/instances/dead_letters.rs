@@ -66,9 +66,10 @@ pub(in crate::http) async fn list(
     let found = found.await?;
     let last = found.last().filter(|_| found.len() == limit);
     let next = last.map(|((shard, number), _)| format!("{}/{number}", shard.0));
+    let now_ms = context.gateway()?.groups().clock().cluster_ms();
     let letters = found
         .iter()
-        .map(|((shard, number), letter)| view(*shard, *number, letter));
+        .map(|((shard, number), letter)| view((*shard, *number), letter, now_ms));
     Ok(Json(DeadLetterPage {
         dead_letters: letters.collect::<Result<_, _>>()?,
         next,
@@ -112,8 +113,9 @@ pub(in crate::http) async fn show(
     State(context): State<Context>,
     path: PathParameters,
 ) -> Result<Json<DeadLetterView>, GatewayError> {
-    let ((shard, number), letter) = letter(&context, &path).await?;
-    view(shard, number, &letter).map(Json)
+    let (id, letter) = letter(&context, &path).await?;
+    let now_ms = context.gateway()?.groups().clock().cluster_ms();
+    view(id, &letter, now_ms).map(Json)
 }
 
 /// `POST /v1/dead-letters/retry`: resends all dead letters that match the filter in the body.
@@ -160,7 +162,11 @@ fn parse_id(text: &str) -> Result<DeadLetterId, GatewayError> {
     })
 }
 
-fn view(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterView, GatewayError> {
+fn view(
+    (shard, number): DeadLetterId,
+    letter: &DeadLetter,
+    now_ms: u64,
+) -> Result<DeadLetterView, GatewayError> {
     let message = &letter.message;
     Ok(DeadLetterView {
         shard: shard.0,
@@ -171,6 +177,7 @@ fn view(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterVi
         message: outcomes::value(&message.body)?,
         cause: outcomes::failure(&letter.cause),
         at_ms: letter.time_ms,
+        may_repeat: cluster::query::may_repeat(letter, now_ms),
     })
 }
 

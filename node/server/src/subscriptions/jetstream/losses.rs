@@ -1,4 +1,4 @@
-//! Reports the messages that a stream has deleted before they were read.
+//! Reports the messages that a stream has deleted before they were read, or that no worker can accept.
 //!
 //! A gap is stored before the floor passes it, so that a crash cannot hide it. The floor is then stored too, so that the next reader
 //! does not count the same messages again.
@@ -71,11 +71,15 @@ impl<'a> Losses<'a> {
         };
         window.add(mark, 0).await;
         window.finish([mark], 0);
-        self.note_dropped(mark);
+        self.unstored = Some(through);
     }
 
-    /// Notes a message that no shard will accept.
-    pub(super) fn note_dropped(&mut self, mark: StreamMark) {
+    /// Notes a message that no shard will accept, before the window passes it.
+    pub(super) async fn note_invalid(&mut self, mark: StreamMark) {
+        let Delivery {
+            gateway, status, ..
+        } = self.delivery;
+        (status.record_gap(gateway, GapCause::Invalid, mark.time_ns, 1)).await;
         self.unstored = Some(mark.sequence);
     }
 

@@ -274,7 +274,7 @@ impl Reader<'_> {
                             "cannot deliver a stream message to the worker"
                         );
                         self.status.count_rejected();
-                        losses.note_dropped(mark);
+                        losses.note_invalid(mark).await;
                         (reply, "+TERM")
                     }
                 };

@@ -7,7 +7,7 @@ use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
 use super::requests::acts;
-use super::script::{Script, argument};
+use super::script::{Script, Target, argument};
 use crate::functions::api_hints::replacement;
 use crate::syntax::TREE_ONLY;
 
@@ -27,6 +27,7 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
         }
         found.extend(global_as_target(script, call));
         found.extend(saga_with_parameter(script, call));
+        found.extend(getter_of_stub(script, call));
     }
     found
 }
@@ -83,6 +84,26 @@ fn saga_with_parameter<'a>(
             "`saga` passes nothing to its function",
         )
         .with_hint("give the step an undo: `step(name, () => …, { undo: result => … })`")
+    })
+}
+
+/// The runtime stops a read through a stub that is stored first.
+fn getter_of_stub<'a>(
+    script: &Script<'_, '_, 'a>,
+    call: &'a CallExpression<'a>,
+) -> Option<Diagnostic> {
+    let (Target::Worker(worker), _) = script.remote(call)? else {
+        return None;
+    };
+    let AstKind::StaticMemberExpression(member) = script.nodes().parent_kind(call.node_id.get())
+    else {
+        return None;
+    };
+    let name = member.property.name.as_str();
+    worker.getters.iter().any(|it| it == name).then(|| {
+        let message = format!("`{name}` is a getter, which a stub cannot read");
+        Diagnostic::error(codes::NO_HANDLER, member.property.span.into(), message)
+            .with_hint("call a method that returns it, or use `waitForValue(queryOf(…))`")
     })
 }
 

@@ -23,6 +23,8 @@ pub(crate) struct Worker {
     pub(crate) body: Option<Span>,
     /// The handlers, if the worker is a class.
     pub(crate) handlers: Option<Vec<String>>,
+    /// The getters of its class.
+    pub(crate) getters: Vec<String>,
     pub(crate) is_daemon: bool,
     pub(crate) is_exported: bool,
 }

@@ -9,7 +9,7 @@ use super::super::arguments::Arguments;
 use super::super::tables::{Action, CallSpec, OperandSpec};
 use super::command_options::{self, CommandOptions};
 use super::continuation_and_options;
-use super::messages::target;
+use super::messages::{reject_key_for_worker, target};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
@@ -25,6 +25,7 @@ pub(super) fn call<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
         )?,
         None => CommandOptions::default(),
     };
+    reject_key_for_worker(arguments, &target, &timing)?;
     let action = Action::Call(CallSpec {
         target,
         message: message.in_step(timing.key, timing.name),

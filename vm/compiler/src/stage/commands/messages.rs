@@ -32,12 +32,33 @@ pub(super) fn send<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
         Some(options) => command_options::read(arguments, &options, &["key", "as"])?,
         None => CommandOptions::default(),
     };
+    reject_key_for_worker(arguments, &target, &timing)?;
     let message = message.in_step(timing.key, timing.name);
     Ok(arguments
         .stage
         .tables
         .borrow_mut()
         .command(Action::Send { target, message }, arguments.span))
+}
+
+/// The turn checks a target that is computed at run time.
+pub(super) fn reject_key_for_worker<'p>(
+    arguments: Arg<'_, '_, '_, '_, 'p>,
+    target: &OperandSpec,
+    options: &CommandOptions<'p>,
+) -> Result<(), Trap> {
+    let is_worker = match target {
+        OperandSpec::Host(host) => matches!(Kind::of(*host), Some(Kind::Worker)),
+        OperandSpec::Constant(Data::Address(address)) => address.key.is_some(),
+        _ => false,
+    };
+    if !is_worker || options.key.is_none() {
+        return Ok(());
+    }
+    Err(arguments.error_with_hint(
+        "only a service honours the option `key`, but the target is a worker",
+        "put the key into the message, and let the worker skip one that it has seen",
+    ))
 }
 
 /// Reads the first argument as a target: an address, a worker or a ref.

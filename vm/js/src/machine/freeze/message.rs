@@ -15,6 +15,11 @@ impl Machine<'_> {
         if !data.shape().needs_normalising {
             return Ok(data.clone());
         }
+        if let Data::Number(number) = data
+            && self.state.keeps_all_numbers
+        {
+            return Ok(Data::from(number + 0.0));
+        }
         if self.state.is_strict {
             self.refuse_loss(data)?;
         }

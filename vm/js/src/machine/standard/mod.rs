@@ -90,6 +90,8 @@ pub struct State<'p> {
     pub is_in_tree: bool,
     /// Whether a message is refused if JSON would replace one of its numbers or dates with `null`.
     pub is_strict: bool,
+    /// Whether a message keeps NaN and infinities, because only workers read it as it is.
+    pub keeps_all_numbers: bool,
     /// Whether a restricted program accepts the same dates as a standard one.
     pub parses_all_dates: bool,
     /// A property whose creation with a computed key sets `has_computed_watched_key`.
@@ -137,6 +139,7 @@ impl<'p> State<'p> {
             compares_contents: false,
             is_in_tree: false,
             is_strict: false,
+            keeps_all_numbers: false,
             parses_all_dates: false,
             watched_key: None,
             has_computed_watched_key: false,

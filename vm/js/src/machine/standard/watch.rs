@@ -4,7 +4,9 @@
 //! shared too, but reporting those writes would slow down every stream, so they leave only a mark. Nothing here is charged.
 
 use crate::bytecode::standard::FileOrigin;
+use crate::codes;
 use crate::data::value::HeapId;
+use crate::error::Trap;
 use crate::image::{Class, Flags, HeapNode};
 use crate::machine::Machine;
 use crate::machine::host::Interest;
@@ -23,6 +25,9 @@ pub(crate) struct Watch {
     has_reported_script: bool,
     /// The young node that was reported last, which a loop writes again.
     last_young: Option<HeapId>,
+    /// While [`Machine::find_own_write`] runs, the index of its first node.
+    searched_below: Option<u32>,
+    own_write: Option<Trap>,
 }
 
 impl HeapNode {
@@ -65,6 +70,21 @@ impl Machine<'_> {
         self.forget_interest();
     }
 
+    /// Runs a predicate, and also returns an error if the script's own code in it has changed older data. The host is not
+    /// notified of any write, so the caller must discard them.
+    pub fn find_own_write<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> (T, Option<Trap>) {
+        let first = self.heap.nodes.next_index();
+        let search = Watch {
+            below: first,
+            searched_below: Some(first),
+            ..Watch::default()
+        };
+        let outer = std::mem::replace(&mut self.state.watch, search);
+        let result = run(self);
+        let search = std::mem::replace(&mut self.state.watch, outer);
+        (result, search.own_write)
+    }
+
     #[inline]
     pub(super) fn watch_scope(&mut self) {
         if !self.state.protects_modules {
@@ -83,6 +103,7 @@ impl Machine<'_> {
         watch.has_reported_script = false;
         watch.last_young = None;
         watch.below = match self.state.scope {
+            _ if let Some(first) = watch.searched_below => first,
             _ if watch.has_undo_log => u32::MAX,
             Some(_) => watch.entered_at,
             None => 0,
@@ -109,6 +130,9 @@ impl Machine<'_> {
         if self.state.protects_modules {
             return self.check_module_write(id);
         }
+        if self.state.watch.searched_below.is_some() {
+            return self.examine_predicate_write(id);
+        }
         let host = self.host;
         let Some(interest) = self.interest() else {
             return;
@@ -120,6 +144,19 @@ impl Machine<'_> {
             Some(boundary) if id.index() < boundary.index() => host.note_write(self, id),
             Some(_) if interest.is_try => self.examine_young_write(id),
             _ => {}
+        }
+    }
+
+    fn examine_predicate_write(&mut self, id: HeapId) {
+        let node = self.node(id);
+        // The engine moves `lastIndex` in a mere search.
+        let is_change = node.is_data() && node.class != Class::RegExp;
+        let is_own = self.running_origin() == Some(FileOrigin::Script);
+        if is_change && is_own && self.state.watch.own_write.is_none() {
+            let message = "a predicate cannot change data, because it runs any number of times; make the change after the wait";
+            let mut trap = Trap::fatal(codes::STAGE, message);
+            trap.0.call_sites = self.call_sites();
+            self.state.watch.own_write = Some(trap);
         }
     }
 
@@ -170,7 +207,7 @@ impl Machine<'_> {
     /// entry of a young key counts as a part of that key.
     pub(crate) fn weak_node_mut(&mut self, collection: HeapId, key: HeapId) -> &mut HeapNode {
         let is_watched = collection.index() < self.state.watch.below;
-        if !is_watched || self.state.protects_modules {
+        if !is_watched || self.state.protects_modules || self.state.watch.searched_below.is_some() {
             return self.node_mut(collection);
         }
         let boundary = self.interest().and_then(|it| it.boundary);

@@ -1,6 +1,7 @@
 //! Reports the code that expects a failure to go elsewhere than it does.
 
 mod calls;
+mod error_classes;
 mod late_catches;
 
 use oxc_ast::ast::CallExpression;
@@ -10,7 +11,9 @@ use super::script::Script;
 use calls::receiver;
 
 pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
-    late_catches::check(script)
+    let mut found = late_catches::check(script);
+    found.extend(error_classes::check(script));
+    found
 }
 
 /// Returns whether a call waits for the answer to a request.

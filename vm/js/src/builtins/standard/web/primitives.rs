@@ -7,17 +7,20 @@ use ::crypto::aes::{self, Direction};
 use ::crypto::derivation::{self, Input, ScryptCost};
 use ::crypto::formats::{self, Format};
 use ::crypto::rsa::{self, EncryptionPadding, SignaturePadding};
-use ::crypto::{Hash, KeyType, elliptic};
+use ::crypto::{Hash, KeyType, Meter, elliptic};
 
 use super::primitive_calls::{Call, Outcome, run};
 use crate::builtins::support::natives;
 use crate::machine::natives::Family;
+
+const SEARCHED_BYTES_PER_INSTRUCTION: u64 = 32;
 
 pub(super) static FAMILY: Family = Family {
     natives: natives! {
         "#native.digest" / 2 => |machine, _, arguments| run(machine, arguments, digest);
         "#native.hmac" / 3 => |machine, _, arguments| run(machine, arguments, hmac);
         "#native.areBytesEqual" / 2 => |machine, _, arguments| run(machine, arguments, are_equal);
+        "#native.containsText" / 2 => |machine, _, arguments| run(machine, arguments, contains_text);
         "#native.hkdf" / 5 => |machine, _, arguments| run(machine, arguments, hkdf);
         "#native.pbkdf2" / 5 => |machine, _, arguments| run(machine, arguments, pbkdf2);
         "#native.scrypt" / 6 => |machine, _, arguments| run(machine, arguments, scrypt);
@@ -59,6 +62,14 @@ fn hmac(call: &mut Call<'_, '_>) -> Outcome {
 fn are_equal(call: &mut Call<'_, '_>) -> Outcome {
     let (left, right) = (call.bytes()?, call.bytes()?);
     Ok(::crypto::are_equal(call, &left, &right)?.into())
+}
+
+fn contains_text(call: &mut Call<'_, '_>) -> Outcome {
+    let (data, text) = (call.bytes()?, call.text()?);
+    call.spend(data.len() as u64 / SEARCHED_BYTES_PER_INSTRUCTION)?;
+    Ok(memchr::memmem::find(&data, text.as_bytes())
+        .is_some()
+        .into())
 }
 
 fn hkdf(call: &mut Call<'_, '_>) -> Outcome {
