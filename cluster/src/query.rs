@@ -37,6 +37,7 @@ mod step_times;
 pub mod waits;
 
 pub use crate::keys::QueryError;
+pub use crate::shard::expired_status;
 pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
 pub use contacts::{ContactPage, RecipientPage, contacts, recipients};
 pub use dead_letters::{
@@ -77,6 +78,7 @@ pub use programs::{
 pub use receipts::{has_receipt, request_of_step};
 pub use resume::{ResumeFacts, resume_facts};
 pub use routes::route;
+pub(crate) use schedules::StartedTimes;
 pub use schedules::{has_started, schedule_is_paused, scheduled_run};
 pub use services::{
     OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, gates, open_requests,

@@ -16,6 +16,8 @@ mod state;
 mod stored;
 mod turns;
 
+pub use state::rounds::expired_status;
+
 use std::sync::Arc;
 
 use bytes::Bytes;

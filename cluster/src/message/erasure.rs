@@ -10,6 +10,8 @@ pub struct ErasureNotice {
     pub stamp: Stamp,
     /// The instance, or a reactive function that had derived values from one.
     pub erased: Address,
+    /// Whether the whole instance was erased, and not only its history.
+    pub is_removed: bool,
     /// The hashes of the instances through which the erasure has come, including `erased`. It ends a cycle of functions.
     pub path: Vec<[u8; 16]>,
     /// The slot at which the receiver continues its search for functions.

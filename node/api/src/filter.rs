@@ -74,7 +74,7 @@ pub(crate) fn require_conditions(filter: &impl Serialize) -> Result<(), String> 
 }
 
 fn empty_condition(name: &str) -> String {
-    format!("the filter `{name}` is empty, so nothing was changed; give it a value")
+    format!("the filter `{name}` is empty; give it a value")
 }
 
 /// The order of a list of instances.

@@ -48,6 +48,9 @@ pub struct MigrationArguments {
     /// instance keeps the state variables whose names are unchanged, and may repeat messages that it already sent
     #[arg(long)]
     pub restart: bool,
+    /// Do not ask before --restart
+    #[arg(long)]
+    pub yes: bool,
 }
 
 impl MigrationArguments {

@@ -21,7 +21,7 @@ pub fn colours() -> bool {
 
 /// Prints a value as indented JSON. Escaping the control characters that JSON allows in strings keeps the value.
 pub fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
-    line(&indent::indented(&serde_json::to_string(value)?));
+    lines(&indent::indented(&serde_json::to_string(value)?));
     Ok(())
 }
 
@@ -40,8 +40,13 @@ pub fn event(event: &serde_json::Value) {
     }
 }
 
-/// Prints a line to standard output, with its control characters escaped.
+/// Prints a line to standard output, with its control characters escaped, so that a key in it cannot forge another.
 pub fn line(text: &str) {
+    lines(&text.replace('\n', "\\n"));
+}
+
+/// Like [`line()`], but keeps the line feeds.
+pub fn lines(text: &str) {
     exact_line(&escape(text));
 }
 
@@ -50,14 +55,14 @@ pub(crate) fn styled_line(text: &str) {
     if colours() || std::io::stdout().is_terminal() {
         exact_line(&escape_styled(text));
     } else {
-        line(text);
+        lines(text);
     }
 }
 
 /// Prints source code or a patch, which must stay exact if it is piped.
 pub(crate) fn source(text: &str) {
     if std::io::stdout().is_terminal() {
-        line(&text.replace("\r\n", "\n"));
+        lines(&text.replace("\r\n", "\n"));
     } else {
         exact_line(text);
     }
@@ -126,7 +131,7 @@ pub fn table(heading: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));
     }
-    line(&table.trim_fmt());
+    lines(&table.trim_fmt());
 }
 
 /// Prints an error to standard error, with its causes and hint.

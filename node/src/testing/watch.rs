@@ -45,7 +45,7 @@ pub fn watch(
                 add(&mut watcher, &directory)?;
             }
         }
-        output::line("\nwaiting for changes; press Ctrl-C to exit");
+        output::lines("\nwaiting for changes; press Ctrl-C to exit");
         affected = loop {
             let changed = gather(&changes)?;
             // Forget the results of deleted test files. Finding no tests is not an error, since the user may add one.

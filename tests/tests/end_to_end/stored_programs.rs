@@ -163,7 +163,7 @@ fn a_restart_asks_before_it_repeats_a_write() {
     for words in [
         &["restart", "--yes", "Receipt/1"][..],
         &["batch", "restart", "--yes", "Receipt/1"],
-        &["migrate", "Receipt", "--restart"],
+        &["migrate", "Receipt", "--restart", "--yes"],
     ] {
         let output = stored.troupe(words).expect_code(1);
         let text = output.stdout + &output.stderr;
@@ -175,7 +175,14 @@ fn a_restart_asks_before_it_repeats_a_write() {
         .troupe(&["restart", "Receipt/1", "--renew-keys"])
         .expect_code(0);
     assert_ne!(run(), first_run);
-    let migrate = ["migrate", "Invoice", "--restart", "--accept", "keys"];
+    let migrate = [
+        "migrate",
+        "Invoice",
+        "--restart",
+        "--yes",
+        "--accept",
+        "keys",
+    ];
     stored.troupe(&migrate).expect_code(0);
     assert_eq!(stored.instance("Invoice", "later")["model"], "workflow");
 }

@@ -2,6 +2,7 @@
 //! test API itself.
 
 pub(crate) mod clock;
+mod expiry;
 
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -151,6 +151,7 @@ codes! {
     UNFINISHED_METHOD = "W0055" "`run` can return while a method waits";
     TIMESTAMP_AS_DURATION = "W0057" "timestamp used as a duration";
     LOST_ERROR_CLASS = "W0058" "`instanceof` on the error of another worker";
+    DROPPED_WAIT = "W0059" "wait is not awaited";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -135,6 +135,11 @@ impl SpanBacklog {
         while backlog.bytes > BYTES_MAX
             && let Some(oldest) = backlog.pop_if(|_| true)
         {
+            if backlog.dropped == 0 {
+                tracing::warn!(
+                    "dropping the oldest spans of a group, because its leader has not exported them"
+                );
+            }
             backlog.dropped += oldest.batch.batch.spans.len() as u64;
             if let Some(store) = &mut store {
                 backlog.records.remove_through(*store, oldest.unit);

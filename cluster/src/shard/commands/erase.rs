@@ -84,7 +84,7 @@ fn apply_step(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardErro
     Ok(outcome)
 }
 
-/// Lists an erasure that is complete in this shard. That of a whole instance is also announced.
+/// Lists and announces an erasure that is complete in this shard.
 fn conclude(workers: &mut Workers, erase: &Erase, scope: ErasureScope) -> Result<(), ShardError> {
     let routing = &mut workers.routing;
     if !routing.records.semantics.erases_everywhere() {
@@ -95,9 +95,7 @@ fn conclude(workers: &mut Workers, erase: &Erase, scope: ErasureScope) -> Result
         at_ms: erase.stamp.time.millis(),
         scope,
     });
-    if scope == ErasureScope::Instance {
-        routing.announce_erasure(&erase.target, &erase.stamp, &[])?;
-    }
+    routing.announce_erasure((&erase.target, scope), &erase.stamp, &[])?;
     workers.run_queue()
 }
 

@@ -5,11 +5,13 @@ use transport::{Address, ShardId, Stamp};
 use super::recording::remove_oldest_step;
 use crate::entries::outcome::{Erased, ErasedSteps};
 use crate::keys::{self, erasures};
-use crate::message::{ErasureNotice, Parcel};
+use crate::message::{ErasureNotice, Message, Parcel};
 use crate::record::{
-    AddressHash, ErasureMark, ErasureRecord, InstanceRecord, InstanceStatus, TurnInput,
+    AddressHash, ErasureMark, ErasureRecord, ErasureScope, InstanceRecord, InstanceStatus,
+    TurnInput,
 };
 use crate::shard::state::queue::Job;
+use crate::shard::state::rounds::Work;
 use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// The maximum number of history steps that one command or job removes.
@@ -48,6 +50,35 @@ impl Records {
         self.store.put(&erasures::MARK, keys::encode_record(&mark));
     }
 
+    /// Notes the erasure of an instance whose messages may still wait in this shard. They are its last work, so they stay.
+    pub(in crate::shard) fn note_erased_sender(
+        &mut self,
+        notice: &ErasureNotice,
+    ) -> Result<(), ShardError> {
+        for family in [keys::REQUEST, keys::MAILBOX] {
+            if !self
+                .store
+                .scan(&[family], Some(&[family + 1]), 1)?
+                .is_empty()
+            {
+                return self.set_round(Work::Erasure(&notice.erased), notice.stamp.time.packed());
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the sender of a message has been erased since, so that no dead letter may keep it.
+    pub(super) fn has_erased_sender(&self, message: &Message) -> Result<bool, ShardError> {
+        let Some(sender) = message
+            .from
+            .as_ref()
+            .filter(|_| self.semantics.erases_everywhere())
+        else {
+            return Ok(false);
+        };
+        Ok(message.stamp.time.packed() < self.round(Work::Erasure(sender))?)
+    }
+
     /// Adds an erasure to the list that a restore repeats.
     pub(in crate::shard) fn list_erasure(&mut self, erasure: &ErasureRecord) {
         let bytes = keys::encode_record(erasure);
@@ -61,7 +92,7 @@ impl Routing {
     /// log. `path` is that of the notice that has caused this erasure.
     pub(in crate::shard) fn announce_erasure(
         &mut self,
-        erased: &Address,
+        (erased, scope): (&Address, ErasureScope),
         cause: &Stamp,
         path: &[[u8; 16]],
     ) -> Result<(), ShardError> {
@@ -70,6 +101,7 @@ impl Routing {
             let parcel = Parcel::Erasure(ErasureNotice {
                 stamp: self.records.own_stamp(Some(cause)),
                 erased: erased.clone(),
+                is_removed: scope == ErasureScope::Instance,
                 path: [path, &[AddressHash::of(erased).0]].concat(),
                 from_slot: 0,
             });
@@ -96,6 +128,9 @@ impl Workers {
             slot: instance.record.slot,
             last: instance.record.step,
         };
+        self.routing
+            .records
+            .erase_incident_messages(&instance.record)?;
         if instance.record.status == InstanceStatus::Running {
             self.routing.add_checkpoint(&mut instance)?;
         }

@@ -301,6 +301,12 @@ impl Records {
             ..message
         };
         self.fail_dead_letter_call(&message, &cause);
+        if self.has_erased_sender(&message)? {
+            if step.is_none() {
+                self.note_message(&message, MessageFate::Withdrawn);
+            }
+            return Ok(());
+        }
         self.emit_event(|| Event::DeadLetter {
             message: Box::new(message.clone()),
             cause: cause.clone(),

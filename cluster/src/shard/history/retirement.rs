@@ -105,6 +105,7 @@ impl Workers {
             );
             self.cache.put(handle, instance);
         } else if ended && !self.routing.keeps_state(&instance)? {
+            self.routing.remember_ending(&instance.record)?;
             self.remove_instance(handle, &instance)?;
         } else {
             self.cache.put(handle, instance);

@@ -10,7 +10,7 @@ use crate::address::DEFAULT_KEY;
 use crate::entries::outcome::{Erased, ErasedSteps};
 use crate::keys::{self, decode, erasures, number_of};
 use crate::message::{ErasureNotice, Parcel};
-use crate::record::{AddressHash, DerivedRecord, InstanceRecord, InstanceStatus};
+use crate::record::{AddressHash, DerivedRecord, ErasureScope, InstanceRecord, InstanceStatus};
 use crate::shard::state::queue::Job;
 use crate::shard::{Records, Routing, ShardError, Workers, scan_range};
 use crate::store::prefix_end;
@@ -82,6 +82,9 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let records = &mut self.routing.records;
         records.mark_erasure();
+        if notice.is_removed && notice.from_slot == 0 {
+            records.note_erased_sender(&notice)?;
+        }
         let source = AddressHash::of(&notice.erased);
         let from = erasures::function(source, notice.from_slot);
         let until = prefix_end(&erasures::functions_of(source));
@@ -130,7 +133,7 @@ impl Workers {
         }
         self.remove_function_data(function.clone(), steps)?;
         self.routing
-            .announce_erasure(function, &cause.stamp, &cause.path)
+            .announce_erasure((function, ErasureScope::History), &cause.stamp, &cause.path)
     }
 
     /// Removes a page of a function's output and steps, and queues the rest. Without a later run, the whole function goes.

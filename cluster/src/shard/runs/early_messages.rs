@@ -83,7 +83,13 @@ impl Workers {
         let Some(message) = self.take_early(to, number)? else {
             return Ok(());
         };
-        let reason = format!("{to} was not started within a day after the message");
+        let reason = match crate::query::expired_status(&*self.routing.records.store, to)? {
+            Some(status) => format!(
+                "{to} has ended as {} and expired, and was not started again within a day after the message",
+                status.as_str()
+            ),
+            None => format!("{to} was not started within a day after the message"),
+        };
         let cause = Failure::new(codes::NOT_STARTED, reason);
         self.routing.records.dead_letter(message, cause, None)
     }

@@ -164,6 +164,25 @@ impl Records {
         Ok(())
     }
 
+    /// Removes the messages of an instance's incidents, which can quote its history. The incidents remain.
+    pub(in crate::shard) fn erase_incident_messages(
+        &mut self,
+        record: &InstanceRecord,
+    ) -> Result<(), ShardError> {
+        let mut incidents = self.incidents(record)?;
+        for Incident { problem, .. } in &mut incidents {
+            self.index
+                .leave_group(&mut *self.store, &record.address, problem);
+            "the message was erased".clone_into(&mut problem.1.message);
+            self.index
+                .join_group(&mut *self.store, &record.address, problem);
+        }
+        if !incidents.is_empty() {
+            self.store_incidents(record, &incidents);
+        }
+        Ok(())
+    }
+
     fn add_incident(
         &mut self,
         record: &InstanceRecord,

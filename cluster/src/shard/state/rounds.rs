@@ -6,8 +6,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
-use crate::keys::{self, decode};
+use crate::keys::{self, QueryError, decode};
+use crate::record::InstanceStatus;
 use crate::shard::{Records, ShardError};
+use crate::store::StateRead;
 
 /// How long a count is kept. Work that is done just before the expiry, and repeated after it in a restored cluster,
 /// gets other keys. So this is no common period, such as a quarter.
@@ -22,6 +24,10 @@ pub(in crate::shard) enum Work<'a> {
     Request([u8; 16]),
     /// A keyed step, by its instance and the id of its result.
     Step(&'a Address, [u64; 2]),
+    /// No work, but the end of an instance's run that has expired. The number is that of its status.
+    Ending(&'a Address),
+    /// No work, but the erasure of an instance whose messages may still wait here. The number is its time.
+    Erasure(&'a Address),
 }
 
 impl Work<'_> {
@@ -36,13 +42,37 @@ struct Round {
     expires_ms: u64,
 }
 
+fn stored_round(store: &dyn StateRead, scope: &[u8; 32]) -> Result<Option<Round>, QueryError> {
+    let key = keys::idempotency(scope);
+    store
+        .get(&key)?
+        .map(|bytes| decode(&key, &bytes))
+        .transpose()
+}
+
+/// Returns how the last expired run of an instance has ended, for 100 days after its removal.
+pub fn expired_status(
+    store: &dyn StateRead,
+    address: &Address,
+) -> Result<Option<InstanceStatus>, QueryError> {
+    let number = stored_round(store, &Work::Ending(address).scope())?.map(|it| it.number);
+    let ended = [
+        InstanceStatus::Completed,
+        InstanceStatus::Failed,
+        InstanceStatus::Killed,
+    ];
+    Ok(ended
+        .into_iter()
+        .find(|status| Some(*status as u64) == number))
+}
+
 impl Records {
     /// Returns the round in which the work would be done now, from 0.
     pub(in crate::shard) fn round(&self, work: Work<'_>) -> Result<u64, ShardError> {
         if !self.semantics.separates_keys() {
             return Ok(0);
         }
-        let stored = self.stored_round(&work.scope())?;
+        let stored = stored_round(&*self.store, &work.scope())?;
         let valid = stored.filter(|round| round.expires_ms > self.now_ms);
         Ok(valid.map_or(0, |round| round.number))
     }
@@ -62,12 +92,6 @@ impl Records {
         self.store_round(work, number, self.now_ms.saturating_add(KEPT_MS))
     }
 
-    fn stored_round(&self, scope: &[u8; 32]) -> Result<Option<Round>, ShardError> {
-        let key = keys::idempotency(scope);
-        let bytes = self.store.get(&key)?;
-        Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
-    }
-
     fn store_round(
         &mut self,
         work: Work<'_>,
@@ -79,7 +103,7 @@ impl Records {
         }
         self.expiry.sweep(&mut *self.store, self.now_ms)?;
         let scope = work.scope();
-        if let Some(old) = self.stored_round(&scope)? {
+        if let Some(old) = stored_round(&*self.store, &scope)? {
             self.store
                 .delete(&keys::idempotency_expiry(old.expires_ms, &scope));
         }

@@ -139,6 +139,18 @@ impl Routing {
         Ok(())
     }
 
+    /// Keeps the status of a run that expires, so that it does not look like one that has never been started.
+    pub(in crate::shard) fn remember_ending(
+        &mut self,
+        record: &InstanceRecord,
+    ) -> Result<(), ShardError> {
+        if !self.records.semantics.remembers_scheduled_times() || is_generated(&record.address) {
+            return Ok(());
+        }
+        self.records
+            .set_round(Work::Ending(&record.address), record.status as u64)
+    }
+
     /// Tells the next run of an instance which explicit keys its ended run has undone.
     pub(in crate::shard) fn pass_on_renewals(
         &mut self,

@@ -14,7 +14,8 @@ use vm::{CallId, Intent};
 use crate::entries::action::Action;
 use crate::keys::{self, decode};
 use crate::message::{Body, ChildCall, Message, Parcel, ProgramId, Spawn};
-use crate::query::scheduled_run;
+use crate::query::{schedule_is_paused, scheduled_run};
+use crate::record::MissReason;
 use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// The run id in the calls of schedules. Real run ids are hashes, so none equals it.
@@ -136,18 +137,44 @@ impl Routing {
 
     /// Starts the oldest due run, and records it as the run that is on its way to the limiter.
     fn start_next_due(&mut self, name: &Address) -> Result<(), ShardError> {
-        let store = &mut *self.records.store;
         let from = keys::due_run(name, IN_TRANSIT + 1);
         let until = keys::due_run(name, u64::MAX);
-        let Some((key, bytes)) = store.scan(&from, Some(&until), 1)?.pop() else {
-            store.delete(&keys::due_run(name, IN_TRANSIT));
-            return Ok(());
+        while let Some((key, bytes)) = self.records.store.scan(&from, Some(&until), 1)?.pop() {
+            self.records.store.delete(&key);
+            let (due, time_ms): (DueRun, _) = (decode(&key, &bytes)?, keys::number_of(&key)?);
+            let is_missed = self.records.semantics.remembers_scheduled_times()
+                && !self.starts_in_order(name, due.program)?;
+            let program = if is_missed {
+                self.claim_missed(name, time_ms)?
+            } else {
+                Some(due.program)
+            };
+            if let Some(program) = program {
+                self.records.store_due(due.run.clone(), program, IN_TRANSIT);
+                return self.start_watched(due.run, program, time_ms);
+            }
+        }
+        self.records.store.delete(&keys::due_run(name, IN_TRANSIT));
+        Ok(())
+    }
+
+    /// Returns the program for the run of a missed time, unless a pause, a deploy or a backfill has come in between.
+    fn claim_missed(
+        &mut self,
+        name: &Address,
+        time_ms: u64,
+    ) -> Result<Option<ProgramId>, ShardError> {
+        let Some((program, schedule)) = self.schedule_of(name)? else {
+            return Ok(None);
         };
-        store.delete(&key);
-        let due: DueRun = decode(&key, &bytes)?;
-        self.records
-            .store_due(due.run.clone(), due.program, IN_TRANSIT);
-        self.start_watched(due.run, due.program, keys::number_of(&key)?)
+        let records = &mut self.records;
+        if schedule_is_paused(&*records.store, name)? {
+            records.note_missed(name, &schedule, time_ms..=time_ms, MissReason::Paused)?;
+            return Ok(None);
+        }
+        Ok(records
+            .claim_time(name, &schedule, time_ms)?
+            .then_some(program))
     }
 
     /// Starts the next due runs without waiting for limiters, whose notifications may have been lost in a recovery.

@@ -209,13 +209,15 @@ impl Routing {
             let records = &mut self.records;
             return records.note_missed(name, schedule, time, MissReason::Overlap);
         }
+        let is_watched = is_alone || self.starts_in_order(name, program)?;
+        if is_behind && !is_watched {
+            return self.catch_up(name, program, time_ms);
+        }
         if !self.records.claim_time(name, schedule, time_ms)? {
             return Ok(());
         }
-        if is_alone || self.starts_in_order(name, program)? {
+        if is_watched {
             self.start_scheduled(name, program, time_ms)?;
-        } else if is_behind {
-            self.catch_up(name, program, time_ms)?;
         } else if let Ok(child) = name.with_key(tick_name(time_ms)) {
             let spawn = crate::message::Spawn {
                 config: self.records.scheduled_config(&child),

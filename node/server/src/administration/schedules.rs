@@ -5,7 +5,7 @@
 use cluster::SystemState;
 use cluster::command::{Command, ScheduleAction, ScheduleRequest};
 use cluster::record::MissedTimes;
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use transport::{Address, Namespace, ShardId};
 use vm::Semantics;
 use vm::schedule::{Overlap, Schedule, tick_name};
@@ -144,6 +144,12 @@ impl Administration {
                 .await?;
             (earlier.iter_mut().zip(started)).for_each(|(exists, started)| *exists |= started);
         }
+        // The schedule has no record of a run that a client has started with a time as its key.
+        let expired = try_join_all(runs.iter().map(|run| self.gateway.expired_status(run))).await?;
+        let mut times = times;
+        let mut has_expired = expired.iter().map(Option::is_some);
+        times.retain(|_| has_expired.next() == Some(false));
+        (earlier.iter_mut().zip(expired)).for_each(|(exists, it)| *exists |= it.is_some());
         self.control_schedule(name, ScheduleAction::Run(times))
             .await?;
         Ok(ScheduledRuns {

@@ -98,6 +98,11 @@ impl Gateway {
         cursor: Option<&str>,
         limit: usize,
     ) -> Result<InstanceList, GatewayError> {
+        if *filter != api::InstanceFilter::default() {
+            filter
+                .require_conditions()
+                .map_err(GatewayError::BadRequest)?;
+        }
         let problem = filter.problem.as_deref();
         let mut filter = self.parse_filter(namespace, filter)?;
         if let Some(conditions) = wanted.conditions {

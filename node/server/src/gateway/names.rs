@@ -192,7 +192,12 @@ impl Gateway {
     pub async fn unknown_instance(&self, address: &Address) -> GatewayError {
         let name = address.name();
         let serving = self.serving(address).await.ok().flatten();
+        let expired = self.expired_status(address).await.ok().flatten();
         let hint = match serving {
+            _ if let Some(status) = expired => format!(
+                "its last run has ended as {}, and its data has expired; the option `retention` keeps it longer",
+                status.as_str()
+            ),
             None => match self.guess(address) {
                 Some(guess) => format!("no worker `{name}` is deployed; did you mean `{guess}`?"),
                 None => format!(
@@ -231,6 +236,18 @@ impl Gateway {
             address: address.to_string(),
             hint,
         }
+    }
+
+    /// Returns how the last expired run of an instance has ended.
+    pub(crate) async fn expired_status(
+        &self,
+        address: &Address,
+    ) -> Result<Option<cluster::record::InstanceStatus>, GatewayError> {
+        if !self.supports(vm::Semantics::remembers_scheduled_times) {
+            return Ok(None);
+        }
+        let query = crate::gateway::queries::Expired(address.clone());
+        self.read(self.shard_of(address)?, query).await
     }
 
     fn guess(&self, to: &Address) -> Option<String> {

@@ -27,7 +27,7 @@ pub(super) fn run(is_confirmed: bool, arguments: &ClientArguments) -> anyhow::Re
         vec![node.name.clone(), ahead.unwrap_or_else(|| "-".to_owned())]
     };
     output::table(&["node", "clock"], view.nodes.iter().map(row));
-    output::line(
+    output::lines(
         "\nwith --yes, the cluster follows most of these clocks; a jump ahead fires every timer up to that time, \
          and cannot be undone",
     );

@@ -48,7 +48,7 @@ pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
     if arguments.node.client.output == Output::Json {
         return output::json(&view);
     }
-    output::line(&outcome(&view, name, arguments.no_wait));
+    output::lines(&outcome(&view, name, arguments.no_wait));
     Ok(())
 }
 

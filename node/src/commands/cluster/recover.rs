@@ -228,7 +228,7 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
         &["shard", "from", "log entries", "known committed", "others"],
         rows,
     );
-    output::line(
+    output::lines(
         "\nAll entries in the log of the source are kept, including those not known to be committed. Other replicas may \
          have accepted more entries after their last report.",
     );

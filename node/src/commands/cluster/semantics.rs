@@ -16,7 +16,7 @@ pub(super) fn run(arguments: &SemanticsArguments) -> anyhow::Result<()> {
     if arguments.client.output == Output::Json {
         return output::json(&view);
     }
-    output::line(&format!("semantics version {} is active\n", view.semantics));
+    output::lines(&format!("semantics version {} is active\n", view.semantics));
     let supported = |node: &NodeView| match node.semantics {
         [oldest, latest] if oldest == latest => latest.to_string(),
         [oldest, latest] => format!("{oldest} to {latest}"),
@@ -28,9 +28,9 @@ pub(super) fn run(arguments: &SemanticsArguments) -> anyhow::Result<()> {
     output::table(&["node", "supports"], rows);
     let common = view.nodes.iter().map(|node| node.semantics[1]).min();
     if let Some(hold) = Hold::of(&view) {
-        output::line(&format!("\n{}; {}", hold.state, hold.next_step));
+        output::lines(&format!("\n{}; {}", hold.state, hold.next_step));
     } else if let Some(common) = common.filter(|common| *common > view.semantics) {
-        output::line(&format!(
+        output::lines(&format!(
             "\nall nodes support version {common}; activate it with `troupe cluster semantics --raise {common}`"
         ));
     }

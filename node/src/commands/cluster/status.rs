@@ -13,18 +13,18 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
     if client.output == Output::Json {
         return output::json(&view);
     }
-    output::line(&format!(
+    output::lines(&format!(
         "cluster {} ({}), as seen by node {}\n",
         view.name, view.id, view.answered_by
     ));
     if view.paused {
-        output::line(
+        output::lines(
             "paused since its restore: no requests are sent and no timers fire; review them with `troupe cluster \
              requests`, then run `troupe cluster resume`\n",
         );
     }
     if view.off_bus {
-        output::line(
+        output::lines(
             "this node is disconnected from the bus, so healthy nodes may appear silent; it reconnects \
              automatically\n",
         );
@@ -35,7 +35,7 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
         } else {
             format!("this node is not ready: {waits}")
         };
-        output::line(&format!(
+        output::lines(&format!(
             "{reason}\nthe tables below are based on its local data and may be out of date\n"
         ));
     }
@@ -73,7 +73,7 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
     shard_table(&view);
     view.backup.iter().for_each(backups);
     if let Some(hold) = Hold::of(&view) {
-        output::line(&format!("\n{}; {}", hold.state, hold.next_step));
+        output::lines(&format!("\n{}; {}", hold.state, hold.next_step));
     }
     problems(&view);
     Ok(())
@@ -122,7 +122,7 @@ fn backups(status: &BackupStatus) {
         Some(latest) => format!("the latest started at {}", timestamps::iso(latest.at_ms)),
         None => "none yet".to_owned(),
     };
-    output::line(&format!(
+    output::lines(&format!(
         "\nbackups to {} ({}): {latest}",
         status.to, status.schedule
     ));

@@ -14,6 +14,7 @@ use super::{migration_report, outcome};
 use crate::arguments::ProjectArguments;
 use crate::arguments::{DeployArguments, Output};
 use crate::client::Client;
+use crate::commands::confirmation;
 use crate::output;
 use crate::sources::ScriptRoot;
 
@@ -27,6 +28,7 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     if let Some(migrate) = &mut scripts.migrate {
         migrate.follow = !arguments.migrate && arguments.migration.is_empty();
     }
+    confirmation::ask_about_restarts(&arguments.migration, arguments.dry_run)?;
     let client = Client::for_migration(&arguments.client);
     let mut response: DeployResponse = client.post("/programs", &scripts, None)?;
     let restart = arguments.migration.restart;

@@ -131,7 +131,7 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
                     "  {} will migrate when the handler at {} has finished",
                     wait.instances, wait.at
                 ));
-                output::line(&handler_advice(shown_name(worker), wait));
+                output::lines(&handler_advice(shown_name(worker), wait));
                 continue;
             }
             output::line(&format!(

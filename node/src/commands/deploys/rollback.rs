@@ -13,9 +13,11 @@ use serde::de::DeserializeOwned;
 use super::{migration_report, outcome, releases, suspended};
 use crate::arguments::{Output, RollbackArguments};
 use crate::client::{Client, is_transient, segment};
+use crate::commands::confirmation;
 use crate::output;
 
 pub(in crate::commands) fn run(arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
+    confirmation::ask_about_restarts(&arguments.migration, arguments.dry_run)?;
     let migrate = arguments.migration.request(arguments.dry_run);
     let verb = if arguments.dry_run {
         "would roll"
@@ -105,7 +107,7 @@ fn report(
 ) -> ExitCode {
     let restart = arguments.migration.restart;
     if arguments.client.output != Output::Json {
-        output::line(summary);
+        output::lines(summary);
         if arguments.dry_run {
             migration_report::dry_run(migrated, restart);
         } else {

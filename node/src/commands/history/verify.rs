@@ -156,7 +156,7 @@ fn print_totals(totals: &Totals) {
         ));
     }
     for wrong in &totals.wrong {
-        output::line(wrong);
+        output::lines(wrong);
     }
 }
 

@@ -5,6 +5,7 @@ use api::{DeployedWorkerView, Problem, WorkerActionView, WorkerModel, WorkerView
 
 use crate::arguments::{CancelArguments, InstanceArguments, Output};
 use crate::client::{self, Client, segment};
+use crate::commands::confirmation;
 use crate::output;
 
 pub(in crate::commands) fn pause(arguments: &InstanceArguments) -> anyhow::Result<()> {
@@ -30,10 +31,17 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
         Some(within_ms) => format!("cancel?within_ms={within_ms}"),
         None => "cancel".to_owned(),
     };
-    explain_fields(
-        &Client::new(&arguments.instance.client),
+    let (client, name) = (
+        Client::new(&arguments.instance.client),
         &arguments.instance.instance,
     );
+    if !arguments.yes && is_daemon_tree(&client, name) {
+        confirmation::ask(
+            &format!("this discards the state of all instances of the daemon {name}"),
+            "`troupe pause --all` stops them without a loss",
+        )?;
+    }
+    explain_fields(&client, name);
     post(&arguments.instance, &route, |_| {
         ("cancelled", DISCARDED.to_owned())
     })
@@ -41,6 +49,12 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
 
 pub(super) const DISCARDS_FIELDS: &str =
     "in this stored program, cancelling discards the fields of a class instance";
+
+/// Returns whether the end of an instance discards state with which its next message would have continued.
+pub(in crate::commands) fn is_daemon_tree(client: &Client, worker: &str) -> bool {
+    let deployed = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(worker)));
+    deployed.is_ok_and(|it| it.worker.daemon && it.worker.model == Some(WorkerModel::Tree))
+}
 
 /// Warns if cancelling many instances discards their fields.
 pub(in crate::commands) fn explain_fields(client: &Client, worker: &str) {

@@ -106,7 +106,7 @@ fn print_values(view: &InstanceView) {
         output::line(&format!("result    {result}"));
     }
     if let Some(error) = &view.error {
-        output::line(&format!("error     {}", failure(error)));
+        output::lines(&format!("error     {}", failure(error)));
     }
     if view.status == "suspended" {
         output::line(&format!("hint      {}", resume_hint(view)));
@@ -263,7 +263,9 @@ fn query(arguments: &GetArguments, query: &str) -> anyhow::Result<()> {
 /// Formats a script error with its stack trace.
 #[must_use]
 pub(in crate::commands) fn failure(error: &ErrorView) -> String {
-    let mut text = format!("[{}] {}", error.code, error.message);
+    // The indentation keeps a line of the message from passing for a field.
+    let message = error.message.replace('\n', "\n          ");
+    let mut text = format!("[{}] {message}", error.code);
     for frame in &error.stack {
         let location = format!("{}:{}:{}", frame.file, frame.line, frame.column);
         text.push_str(&format!("\n          at {} ({location})", frame.function));

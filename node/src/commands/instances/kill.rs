@@ -1,11 +1,11 @@
 //! `troupe kill`: terminates an instance without undoing anything. Messages in its mailbox start the next run or become
 //! dead letters.
 
-use api::{Accepted, DeployedWorkerView, InstanceView, Problem, TerminationView, WorkerModel};
+use api::{Accepted, InstanceView, Problem, TerminationView, WorkerModel};
 
 use super::all_instances;
 use crate::arguments::{InstanceArguments, KillArguments, Output};
-use crate::client::{Client, instance_path, segment};
+use crate::client::{Client, instance_path};
 use crate::commands::confirmation;
 use crate::output;
 
@@ -52,12 +52,7 @@ fn confirm_loss(arguments: &InstanceArguments) -> anyhow::Result<()> {
 pub(super) fn confirm_daemon_loss(client: &Client, view: &InstanceView) -> anyhow::Result<()> {
     let has_state =
         view.model == Some(WorkerModel::Tree) && view.ended_ms.is_none() && !view.state.is_empty();
-    let is_daemon = || {
-        let deployed =
-            client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(&view.name)));
-        deployed.is_ok_and(|it| it.worker.daemon)
-    };
-    if !(has_state && is_daemon()) {
+    if !(has_state && all_instances::is_daemon_tree(client, &view.name)) {
         return Ok(());
     }
     confirmation::ask(

@@ -8,5 +8,5 @@ use crate::output;
 pub(in crate::commands) fn run(shell: clap_complete::Shell) {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Arguments::command(), "troupe", &mut script);
-    output::line(String::from_utf8_lossy(&script).trim_end());
+    output::lines(String::from_utf8_lossy(&script).trim_end());
 }

@@ -230,9 +230,9 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
     match deployment.deploy(&namespace, scripts, is_redeploy).await {
         Ok(deployed) => {
             for worker in deployed.obsolete.iter().filter(|worker| worker.pruned) {
-                output::line(&crate::commands::deploys::deploy::obsolete(worker, false));
+                output::lines(&crate::commands::deploys::deploy::obsolete(worker, false));
             }
-            deployed.notes.iter().for_each(|note| output::line(note));
+            deployed.notes.iter().for_each(|note| output::lines(note));
             let migrated: Vec<MigratedView> =
                 deployed.migrations.into_iter().map(Into::into).collect();
             let warnings = deployed.warnings;
@@ -251,7 +251,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
                     .map(|it| system.present_name(&namespace, &it.0)),
             );
             if let Some(left) = left(&served, &names) {
-                output::line(&left);
+                output::lines(&left);
             }
             output::line(&format!("deployed {}", names.join(", ")));
             crate::commands::deploys::migration_report::show(&migrated);
@@ -260,7 +260,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
             }
             let calendar = schedules::Calendar::of(&node.components.gateway);
             for line in calendar.next_runs(deployed.iter().map(|each| &each.program)) {
-                output::line(&line);
+                output::lines(&line);
             }
             for (_, name) in system
                 .webhooks
@@ -272,7 +272,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
             let unserved = unserved(node, &namespace, &deployed).await;
             // The project's own services may still be starting.
             if !unserved.is_empty() && !runs_services {
-                output::line(&crate::commands::deploys::deploy::unserved(
+                output::lines(&crate::commands::deploys::deploy::unserved(
                     &unserved, &served,
                 ));
             }

@@ -98,7 +98,7 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         Some(_) => "a worker, a service, a web backend and a test",
         None => "a worker, a test and type declarations",
     };
-    output::line(&format!("created {shown} with {contents}. Next steps:\n"));
+    output::lines(&format!("created {shown} with {contents}. Next steps:\n"));
     output::line(&format!("  cd {}", quoted(&shown.to_string())));
     let print = |command: &str, description: &str| {
         output::line(format!("  {command:<50}{description}").trim_end());
@@ -107,7 +107,7 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         app::next_steps(template)
             .iter()
             .for_each(|(command, description)| print(command, description));
-        output::line("\nREADME.md explains how to run the application.");
+        output::lines("\nREADME.md explains how to run the application.");
         return Ok(());
     }
     print("troupe test", &format!("run counter.test.{extension}"));

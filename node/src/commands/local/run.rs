@@ -70,7 +70,7 @@ fn execute(
     };
     for event in &events {
         match event.to_line() {
-            Some(line) => output::line(&line),
+            Some(line) => output::lines(&line),
             None => print_event(event, compiled),
         }
     }

@@ -6,5 +6,5 @@ pub(in crate::commands) fn run(testing: bool) {
     } else {
         compiler::TYPES
     };
-    crate::output::line(text.trim_end());
+    crate::output::lines(text.trim_end());
 }

@@ -101,7 +101,7 @@ impl Preview {
                 count(skipped, "request")
             ));
         }
-        output::line(&format!(
+        output::lines(&format!(
             "Nothing has been decided. Check with the receiver, and then decide for {}:\n  troupe resume {quoted_name} {} --confirm {}",
             count(waiting - skipped, "request"),
             self.flags(),

@@ -87,3 +87,40 @@ fn a_label_is_sorted_by_its_type_and_found_by_its_text() {
     }
     assert_eq!(listed("--sort code"), ["9000", "10115", "01067"]);
 }
+
+#[test]
+fn a_daemon_keeps_its_state_and_no_run_restarts_without_consent() {
+    let shop = Shop::with(
+        "export const Tally = act(() => withState(() => 0, count =>
+          whileLoop(() => waitFor(() => true, () => modifyState(count, it => it + 1)))), { daemon: true });",
+    );
+    shop.troupe("send Tally/1 {}").expect_code(0);
+    for command in [
+        "kill Tally/1",
+        "cancel Tally/1",
+        "cancel --all Tally",
+        "batch cancel --worker Tally",
+        "deploy shop.js --restart",
+        "migrate Tally --restart",
+    ] {
+        shop.troupe(command).expect_code(1).reports(&["--yes"]);
+    }
+    assert_eq!(shop.troupe("get Tally/1 -o json").json()["state"][0], 1);
+}
+
+#[test]
+fn an_empty_filter_lists_nothing_and_a_key_forges_no_line() {
+    let shop = Shop::with(
+        "import { actor } from 'troupe';
+        export const Note = actor(class { touch() {} }, { labels: () => ({ tenant: 'acme' }) });",
+    );
+    shop.call("Note/a\nforged touch");
+    for filter in ["--key-prefix=", "--labels={}", "--where=tenant="] {
+        shop.troupe(&format!("list Note {filter}")).expect_code(1);
+    }
+    let shown = shop.troupe("get Note/a\nforged").expect_code(0).stdout;
+    assert!(
+        shown.contains("a\\nforged") && !shown.contains("\nforged"),
+        "{shown}"
+    );
+}

@@ -38,7 +38,8 @@ pub(crate) fn apply(
         });
         let ignore = ignores.iter_mut().find(|ignore| {
             let named = ignore.codes.iter().any(|code| code == lint.code.code);
-            Some(ignore.line) == line && named && lint.severity == Severity::Warning
+            let may_lift = ignore.has_reason || !super::is_refused(&lint);
+            Some(ignore.line) == line && named && may_lift && lint.severity == Severity::Warning
         });
         match ignore {
             Some(ignore) => {

@@ -80,7 +80,7 @@ pub(crate) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
 }
 
 /// The lints that predict a wrong result, a leak or a certain failure.
-const REFUSED: [ErrorCode; 13] = [
+const REFUSED: [ErrorCode; 14] = [
     codes::FIXED_ZONE,
     codes::UNKNOWN_STATE,
     codes::INEXACT_NUMBER,
@@ -94,11 +94,15 @@ const REFUSED: [ErrorCode; 13] = [
     codes::SECRET_MAY_BE_USED,
     codes::TIMESTAMP_AS_DURATION,
     codes::LOST_ERROR_CLASS,
+    codes::DROPPED_WAIT,
 ];
+
+pub(super) fn is_refused(lint: &Diagnostic) -> bool {
+    REFUSED.contains(&lint.code)
+}
 
 /// Turns the lints that predict a wrong result into errors. They remain lints, so that `troupe-ignore` can lift them.
 pub(crate) fn refuse_wrong_results(lints: &[Diagnostic]) -> Result<(), Vec<Diagnostic>> {
-    let is_refused = |lint: &Diagnostic| REFUSED.contains(&lint.code);
     if !lints.iter().any(is_refused) {
         return Ok(());
     }

@@ -17,7 +17,7 @@ struct Difference {
     hint: &'static str,
 }
 
-const DIFFERENCES: [Difference; 6] = [
+const DIFFERENCES: [Difference; 7] = [
     Difference {
         package: "moment",
         is_used: selects_locale,
@@ -28,15 +28,19 @@ const DIFFERENCES: [Difference; 6] = [
     },
     Difference {
         package: "pino",
-        is_used: |text| {
-            ["redact", "destination", "transport"]
-                .iter()
-                .any(|it| text.contains(it))
-        },
+        is_used: |text| text.contains("redact"),
+        remedies: &["asObject"],
+        code: codes::BUILT_IN_DIFFERS,
+        message: "the browser build of `pino` ignores `redact`, and would log those values",
+        hint: "pass the option `browser: { asObject: true }`, with which recent versions apply `redact`",
+    },
+    Difference {
+        package: "pino",
+        is_used: |text| text.contains("destination") || text.contains("transport"),
         remedies: &["asObject"],
         code: codes::BROWSER_BUILD,
-        message: "the browser build of `pino` writes to the console instead of a destination, and ignores `redact`",
-        hint: "pass the option `browser: { asObject: true }`, with which recent versions apply `redact`",
+        message: "the browser build of `pino` writes to the console instead of a destination",
+        hint: "remove the destination, and pass the option `browser: { asObject: true }`",
     },
     Difference {
         package: "xlsx",

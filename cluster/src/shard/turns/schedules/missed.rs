@@ -18,7 +18,7 @@ const COUNTED_MAX: usize = 10_000;
 
 impl Records {
     /// Records that the scheduled times in a range start no run. The range must begin at a scheduled time.
-    pub(super) fn note_missed(
+    pub(in crate::shard::turns) fn note_missed(
         &mut self,
         name: &Address,
         schedule: &Schedule,

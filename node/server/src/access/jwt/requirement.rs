@@ -113,6 +113,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_audience_alone_admits_nobody() {
+        let issuer = toml::from_str(r#"url = "https://sso.example""#).unwrap();
+        let issuers = BTreeMap::from([("sso".to_owned(), issuer)]);
+        let read = |claims| Requirement::read(serde_json::from_value(claims).unwrap(), &issuers);
+        assert!(read(json!({ "issuer": "sso", "aud": "api" })).is_err());
+        assert!(
+            read(json!({ "issuer": "sso", "aud": "api", "iss": "https://sso.example" })).is_ok()
+        );
+    }
+
+    #[test]
     fn tables_and_arrays_list_what_a_claim_must_contain() {
         let claim = json!({ "roles": ["a", "b"], "pod": { "name": "x" }, "orgs": [{ "id": 1 }], "ok": true });
         for required in [

@@ -33,6 +33,9 @@ pub(super) fn conditions(text: &str) -> Result<Vec<Condition>, GatewayError> {
     }
     let labels: BTreeMap<String, BTreeMap<String, Value>> =
         serde_json::from_str(text).map_err(|error| invalid(&error))?;
+    if labels.is_empty() {
+        return Err(invalid(&"it has no condition"));
+    }
     let mut conditions = Vec::new();
     for (label, tests) in labels {
         if tests.is_empty() {

@@ -25,6 +25,14 @@ query!(Started -> Vec<bool>, tags(280, 280), |this, _, reader| {
     this.1.iter().map(has_started).collect::<Result<Vec<_>, _>>()
 });
 
+/// Queries how the last expired run of an instance has ended. It requires `Semantics::remembers_scheduled_times`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Expired(pub Address);
+
+query!(Expired -> Option<cluster::record::InstanceStatus>, tags(293, 293), |this, _, reader| {
+    query::expired_status(reader, &this.0)
+});
+
 /// Queries the waits of a blocked run or concurrency limiter, with the run's mailbox from a position.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct WaitsFor(pub Node, pub u64);

@@ -71,7 +71,7 @@ pub use details::{
     Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, Resumable, SendTimes,
 };
 pub use erasures::{Contacts, Erasures, Recipients};
-pub use flow::{CountWaits, Missed, Started, Suspects, WaitsFor};
+pub use flow::{CountWaits, Expired, Missed, Started, Suspects, WaitsFor};
 pub use migration_check::CheckMigration;
 pub use programs::{
     ContentsOf, ProgramsInUse, RecentPrograms, RunningByProgram, SharedProgram, SystemVersion,

@@ -169,7 +169,7 @@ fn print_restored(
             from,
         });
     }
-    output::line(&format!(
+    output::lines(&format!(
         "restored {} ({}) from cut {} of {}\nstart it with: troupe node --data {quoted_data} --cluster {}",
         restored.name,
         restored.cluster,

@@ -47,7 +47,7 @@ impl BackupSummary {
         if how == Output::Json {
             return output::json(self);
         }
-        output::line(&self.to_string());
+        output::lines(&self.to_string());
         Ok(())
     }
 }

@@ -16,7 +16,7 @@ pub(in crate::commands) fn run(arguments: &NodeArguments) -> anyhow::Result<()> 
     let config = settings(arguments)?;
     if arguments.print_config {
         let bus = transport_nats::redact_urls(&config.bus);
-        output::line(toml::to_string_pretty(&Config { bus, ..config })?.trim_end());
+        output::lines(toml::to_string_pretty(&Config { bus, ..config })?.trim_end());
         return Ok(());
     }
     telemetry::start_logs(config.log_format, None);

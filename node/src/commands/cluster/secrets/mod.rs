@@ -62,7 +62,7 @@ pub(in crate::commands) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
             cluster,
         } => {
             let rules = Rules::read(&text(directory)?)?;
-            output::line(nats::configuration(&rules, cluster)?.trim_end());
+            output::lines(nats::configuration(&rules, cluster)?.trim_end());
             Ok(())
         }
     }

@@ -61,7 +61,7 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
     }
     if arguments.emit == Some(Emit::Ops) && arguments.output == Output::Table {
         for program in &programs {
-            output::line(program.disassemble().trim_end());
+            output::lines(program.disassemble().trim_end());
         }
     }
     if let Some(waits) = waits

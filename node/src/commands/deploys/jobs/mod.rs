@@ -13,6 +13,7 @@ use api::{
 use crate::arguments::{BatchArguments, JobsArguments, MigrateArguments, Output};
 use crate::client::{Client, segment};
 use crate::commands::confirmation;
+use crate::commands::instances::all_instances::is_daemon_tree;
 use crate::{output, timestamps};
 use report::Job;
 
@@ -21,6 +22,7 @@ const POLL_MAX: Duration = Duration::from_secs(1);
 
 pub(in crate::commands) fn migrate(arguments: &MigrateArguments) -> anyhow::Result<ExitCode> {
     let client = Client::new(&arguments.client);
+    confirmation::ask_about_restarts(&arguments.migration, arguments.dry_run)?;
     let options = arguments.migration.request(arguments.dry_run);
     let request = StartMigration {
         worker: arguments.name.clone(),
@@ -74,6 +76,14 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         ),
         BatchAction::Restart => {
             Some("the selected runs may repeat their calls with new idempotency keys")
+        }
+        BatchAction::Cancel
+            if arguments
+                .worker
+                .as_ref()
+                .is_some_and(|it| is_daemon_tree(&client, it)) =>
+        {
+            Some("this discards the state of the selected daemons")
         }
         BatchAction::Erase => Some("this erases the selected instances permanently"),
         _ => None,

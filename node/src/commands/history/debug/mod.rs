@@ -81,8 +81,8 @@ fn show(shown: &View, session: &Session, is_json: bool) -> anyhow::Result<()> {
         View::Stop if is_json => output::json(session.stop())?,
         View::Stop => print::stop(session.stop()),
         View::Command(at) => print::command(session.stop(), *at),
-        View::Value(value) => output::line(value),
-        View::Help => output::line(parser::HELP),
+        View::Value(value) => output::lines(value),
+        View::Help => output::lines(parser::HELP),
     }
     Ok(())
 }

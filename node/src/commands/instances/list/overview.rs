@@ -100,7 +100,7 @@ fn print_undeclared_hosts(hosts: &[api::UndeclaredHost]) {
     for same in hosts.chunk_by(|left, right| left.host == right.host) {
         let host = &same[0].host;
         let workers: Vec<&str> = same.iter().map(|it| it.worker.as_str()).collect();
-        output::line(&format!(
+        output::lines(&format!(
             "warning: a write of {} to {host} that gets no definite answer suspends its run; add one of these to `hosts` in \
              the manifest:\n  \"{host}\": {{ \"idempotent\": true }}   if it honours Idempotency-Key, or a repetition is \
              harmless\n  \"{host}\": {{ \"idempotent\": false }}  to keep deciding about each such write",

@@ -8,6 +8,7 @@ use vm::source::diagnostic::Diagnostic;
 use super::requests::acts;
 use super::script::{Script, argument, method};
 
+const NO_EFFECT: &str = "it has no effect unless it is awaited";
 const WITHDRAWN: &str =
     "its errors are only logged, and a run that returns withdraws its open calls";
 
@@ -34,12 +35,8 @@ fn dropped<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
     // In the factory of a tree, the names that trees share create commands, for which there is another lint.
     let acts = || acts(script, call);
     let (name, note, alternative) = match script.callee(call) {
-        Some(name @ ("sleep" | "until")) => {
-            (name, "it has no effect unless it is awaited", "remove it")
-        }
-        Some(name @ "waitForValue") if acts() => {
-            (name, "it has no effect unless it is awaited", "remove it")
-        }
+        Some(name @ ("sleep" | "until")) => (name, NO_EFFECT, "remove it"),
+        Some(name @ "waitForValue") if acts() => (name, NO_EFFECT, "remove it"),
         Some(name @ "call") if acts() => (name, WITHDRAWN, "use `send` if no reply is needed"),
         Some(name @ ("saga" | "race" | "forEach" | "spawn")) if acts() => {
             (name, WITHDRAWN, background)
@@ -63,11 +60,11 @@ fn dropped<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
     } else {
         format!("make the function async and add `await`, or {alternative}")
     };
-    let lint = Diagnostic::lint(
-        codes::UNAWAITED,
-        call.span.into(),
-        format!("`{name}` is not awaited"),
-    );
+    let code = match script.callee(call) {
+        Some("sleep" | "until" | "waitForValue") => codes::DROPPED_WAIT,
+        _ => codes::UNAWAITED,
+    };
+    let lint = Diagnostic::lint(code, call.span.into(), format!("`{name}` is not awaited"));
     Some(lint.with_note(note).with_hint(hint))
 }
 

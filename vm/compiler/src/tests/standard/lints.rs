@@ -71,7 +71,7 @@ fn check_in_actor(cases: &[&str]) {
 #[test]
 fn dropped_promises() {
     check_in_workflow(&[
-        "«W0023 call('Bank', 1)»; «W0023 fetch('/a')»; «W0023 sleep(1)»; «W0023 until(() => true)»",
+        "«W0023 call('Bank', 1)»; «W0023 fetch('/a')»; «W0059 sleep(1)»; «W0059 until(() => true)»",
         "«W0023 saga(async () => 1)»; «W0023 step('a', next)»; «W0023 race([next])»; «W0023 forEach([], next)»",
         "«W0023 bank.charge(1)»; «W0023 remote(Counter, input.id).add()»; «W0023 next()»; «W0023 pause()»",
         "«W0023 spawn(Main, 1)»",
@@ -90,7 +90,7 @@ fn dropped_promises() {
     check(
         "BODY",
         &[
-            "import { sleep as nap, workflow } from 'troupe'; export const A = workflow(async () => { «W0023 nap(1)» })",
+            "import { sleep as nap, workflow } from 'troupe'; export const A = workflow(async () => { «W0059 nap(1)» })",
             "class Unused {} export const A = act(() => { «W0003 call(Bank, 1)»; return noop() })",
             "import { workflow } from 'troupe'; export const A = act(() => { «W0003 call(Bank, 1)»; return noop() })",
         ],
@@ -178,7 +178,7 @@ fn imported_files_are_checked_and_packages_are_not() {
             "export async function f() { await delay(1); sleep(1) }",
         ),
     ]);
-    assert_eq!(found, ["W0031 remote(C, 'a').sub", "W0023 sleep(1)"]);
+    assert_eq!(found, ["W0031 remote(C, 'a').sub", "W0059 sleep(1)"]);
 }
 
 #[test]

@@ -262,7 +262,7 @@ fn popular_packages_with_known_differences() {
             Some("W0037"),
         ),
         ("i18n-iso-countries", "p.getName('DE', 'en')", Some("W0037")),
-        ("pino", "p({ redact: ['card'] })", Some("W0037")),
+        ("pino", "p({ redact: ['card'] })", Some("W0041")),
         (
             "pino",
             "p({ redact: ['card'], browser: { asObject: true } })",

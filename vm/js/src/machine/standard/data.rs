@@ -360,6 +360,9 @@ impl<'p> Machine<'p> {
             }
             _ => return Err(self.cannot_freeze("an iterator or weak collection cannot be sent; convert it to an array: `[...values]`")),
         };
+        if is_message && self.state.is_strict && self.hides_its_data(id) {
+            return Err(self.cannot_freeze("JSON would omit the getters and private fields of this object; give its class a `toJSON` method, or send plain data"));
+        }
         self.enter_compound((3, u64::from(id.index())), count, freezing)?;
         let class = self.node(id).class;
         let data = match class {
@@ -374,6 +377,30 @@ impl<'p> Machine<'p> {
         };
         freezing.leave_compound();
         data.ok_or_else(|| self.too_deep())
+    }
+
+    /// Returns whether an instance shows data through getters that its enumerable properties lack, as `Blob` and `Headers`
+    /// do. A private field without a getter is kept out of JSON on purpose.
+    fn hides_its_data(&self, id: HeapId) -> bool {
+        let node = self.node(id);
+        let is_own = |it: &HeapId| *it != Intrinsic::ObjectPrototype.id();
+        let Some(prototype) = node
+            .prototype
+            .filter(|it| node.class == Class::Object && is_own(it))
+        else {
+            return false;
+        };
+        let has_getter = std::iter::successors(Some(prototype), |it| self.node(*it).prototype)
+            .take_while(is_own)
+            .flat_map(|it| self.node(it).properties.iter())
+            .any(|entry| entry.attributes().has(Attributes::ACCESSOR));
+        let (mut has_private, mut has_public) = (false, false);
+        for entry in node.properties.iter() {
+            let is_private = matches!(entry.key, Slot::Symbol(id) if id.is_marked());
+            has_private |= is_private;
+            has_public |= !is_private && entry.attributes().has(Attributes::ENUMERABLE);
+        }
+        has_private && has_getter || !has_public && (has_private || has_getter)
     }
 
     /// Converts the properties of an array other than its elements, such as the `groups` of a match. Messages omit them.

@@ -145,3 +145,40 @@ fn the_times_between_a_backup_and_its_restore_need_a_backfill() {
     assert_eq!(runs(&bench), ["1970-01-01T03:00:00Z"]);
     assert_eq!(missed(&bench), [(1, 2, 2, MissReason::Unavailable)]);
 }
+
+#[test]
+fn a_backfill_runs_the_times_that_a_changed_schedule_has_gained() {
+    let mut sparse = hourly(Missed::All);
+    sparse.workers[0].schedule = Some(Schedule::parse("0 */2 * * *", Missed::All).unwrap());
+    let mut bench = Bench::empty();
+    bench.deploy(&sparse);
+    (0..3).for_each(|_| bench.advance(2 * HOUR_MS));
+    bench.deploy(&hourly(Missed::All));
+    receipt(control_schedule(&mut bench, ScheduleAction::Pause));
+    for expected in [vec![3, 5], vec![]] {
+        for key in runs(&bench) {
+            receipt(bench.kill(&format!("Report/{key}")));
+        }
+        bench.advance(8 * 24 * HOUR_MS);
+        let times = (2..=6).map(|hour| hour * HOUR_MS).collect();
+        receipt(control_schedule(&mut bench, ScheduleAction::Run(times)));
+        let keys = expected
+            .iter()
+            .map(|hour| format!("1970-01-01T0{hour}:00:00Z"));
+        assert_eq!(runs(&bench), Vec::from_iter(keys));
+    }
+}
+
+#[test]
+fn a_pause_ends_the_catching_up_and_leaves_the_rest_to_a_backfill() {
+    let mut bench = Bench::empty();
+    bench.deploy(&hourly(Missed::All));
+    bench.advance(3 * HOUR_MS);
+    receipt(control_schedule(&mut bench, ScheduleAction::Pause));
+    (0..3).for_each(|_| bench.advance(10_000));
+    assert_eq!(runs(&bench), ["1970-01-01T01:00:00Z"]);
+    assert_eq!(missed(&bench), [(2, 3, 2, MissReason::Paused)]);
+    let times = (1..=3).map(|hour| hour * HOUR_MS).collect();
+    receipt(control_schedule(&mut bench, ScheduleAction::Run(times)));
+    assert_eq!(runs(&bench).len(), 3);
+}
