@@ -90,6 +90,8 @@ pub const HAS_QUORUM: &str = "E-has-quorum";
 pub const RECOVER_SOURCE: &str = "E-recover-source";
 /// The backup failed because the cluster kept changing while it started.
 pub const BACKUP_FAILED: &str = "E-backup-failed";
+/// The backup would contain credentials, and nobody has decided whether to encrypt it.
+pub const BACKUP_KEY: &str = "E-backup-key";
 /// The backup is no longer available on the cluster, so its download cannot be resumed.
 pub const BACKUP_GONE: &str = "E-backup-gone";
 /// The semantics version is not supported by a member, or is older than the active one.

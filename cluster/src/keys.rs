@@ -157,6 +157,8 @@ pub(crate) const SYSTEM_LAYOUT: u8 = b'0';
 pub(crate) const SYSTEM_FOUNDING: u8 = b'$';
 pub(crate) const SYSTEM_PAUSE: u8 = b'%';
 pub(crate) const SYSTEM_TIME_ZONES: u8 = b'(';
+/// Sorts before every record that can have a credential, so that the receiver of a snapshot encrypts them all.
+pub(crate) const SYSTEM_CREDENTIALS: u8 = b'"';
 pub(crate) const SYSTEM_SECRETS: u8 = b')';
 pub(crate) const SYSTEM_COMPARED_SECRETS: u8 = b'[';
 pub(crate) const SYSTEM_RENAMES: u8 = b'=';

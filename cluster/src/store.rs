@@ -3,6 +3,7 @@
 //! Changes are committed in atomic batches called units, one per log index, and become durable later. A crash preserves
 //! a prefix of the units, and the log replays the rest. The adapters are `memory` here and fjall in `cluster-store`.
 
+mod cipher;
 pub mod conformance;
 mod error;
 mod key_range;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub use cipher::{Cipher, DataKey};
 pub use error::StoreError;
 pub use key_range::{KeyRange, check_split};
 pub use keys::{KEY_BYTES_MAX, VALUE_BYTES_MAX, check_pair, prefix_end, successor};

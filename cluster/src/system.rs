@@ -33,7 +33,7 @@ pub use pause::Pause;
 pub use release::{Release, ReleaseContent, ReleasedWorker, Rollout, RolloutKind, RolloutRecord};
 pub use renames::Renames;
 pub use restored::Restored;
-pub use secrets::{ComparedSecrets, Secrets};
+pub use secrets::{ComparedSecrets, Secrets, is_credentials_key};
 pub use state::{
     ActiveName, DeployedWebhook, Member, MemberState, NodeStart, ProgramInfo, SemanticsRange,
     ShardAssignment, SystemError, SystemSettings, SystemState, WorkerOrigin,
@@ -160,6 +160,7 @@ impl System {
             Command::SetTimeZones(release) => state::set_time_zones(current, store, release),
             Command::RecordSecrets(new) => self.record_secrets(new),
             Command::RecordComparedSecrets(new) => self.record_compared_secrets(new),
+            Command::RecordCredentials => self.record_credentials(),
             Command::SetWebhooks(new) => webhooks::set(current, store, new),
             Command::StartRollout(new) => releases::start(current, store, new),
             Command::FinishRollout(id) => releases::finish(current, store, *id),
@@ -185,6 +186,14 @@ impl System {
     fn record_compared_secrets(&mut self, new: &ComparedSecrets) -> Result<(), Rejection> {
         state::require_cluster(&self.state)?;
         secrets::record_compared(&mut self.state.compared_secrets, &mut *self.store, new);
+        Ok(())
+    }
+
+    fn record_credentials(&mut self) -> Result<(), Rejection> {
+        state::require_cluster(&self.state)?;
+        self.state.holds_credentials = true;
+        let record = keys::encode_record(&true);
+        self.store.put(&[keys::SYSTEM_CREDENTIALS], record);
         Ok(())
     }
 

@@ -145,7 +145,11 @@ impl Variables {
                 .entry(name.clone())
                 .or_insert(decision);
             let value = match decision {
-                Kind::Plain | Kind::ReadableSecret => value.clone(),
+                Kind::Plain => value.clone(),
+                Kind::ReadableSecret => {
+                    server::known_secrets::hide(std::slice::from_ref(value));
+                    value.clone()
+                }
                 Kind::Secret => {
                     placeholder::new(&secret_name(name, declared)?, public_prefix(name, value))
                 }
@@ -202,7 +206,7 @@ impl Variables {
             ),
             (
                 Kind::ReadableSecret,
-                "readable secrets, stored with the program and hidden",
+                "readable secrets, hidden and stored encrypted (backups need --recipient)",
             ),
             (
                 Kind::Ignored,

@@ -9,6 +9,7 @@
 
 pub mod backup;
 pub mod clock;
+mod encryption;
 pub mod errors;
 pub mod fatal;
 pub mod group;

@@ -38,7 +38,7 @@ fn a_snapshot_that_does_not_fit_memory_is_received() {
     let directory = tempfile::tempdir().unwrap();
     let disk: Arc<dyn Disk> = Arc::new(FileDisk::open(directory.path()).unwrap());
     let before = most_resident_bytes();
-    let mut spool = Spool::new(Arc::clone(&disk), 1 << 20);
+    let mut spool = Spool::new(Arc::clone(&disk), 1 << 20, Default::default());
     let count = SNAPSHOT_BYTES / VALUE_BYTES;
     for chunk in 0..count / CHUNK_PAIRS {
         let first = chunk * CHUNK_PAIRS;

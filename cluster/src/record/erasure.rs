@@ -44,7 +44,7 @@ pub struct ErasureRecord {
 }
 
 /// A value that increases whenever a shard or the system group deletes erased data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ErasureMark {
     pub(crate) time_ms: u64,
     pub(crate) sequence: u64,

@@ -222,6 +222,8 @@ pub enum SystemCommand {
     RecordGap(super::gaps::SubjectGap),
     /// Add to the secrets that scripts pass to `matchesSecret`. Requires semantics version 8.
     RecordComparedSecrets(super::secrets::ComparedSecrets),
+    /// Record that the cluster's data has a credential, or is about to get one. Requires semantics version 8.
+    RecordCredentials,
 }
 
 /// Everything that a deploy, rollback or undeploy changes.

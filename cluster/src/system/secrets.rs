@@ -49,3 +49,9 @@ pub(super) fn record_compared(
     known.extend(new.iter().cloned());
     store.put(&[keys::SYSTEM_COMPARED_SECRETS], keys::encode_record(known));
 }
+
+/// Returns whether a key of the system group's store exists only if the cluster holds credentials.
+#[must_use]
+pub fn is_credentials_key(key: &[u8]) -> bool {
+    key == [keys::SYSTEM_CREDENTIALS]
+}

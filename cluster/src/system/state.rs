@@ -258,6 +258,8 @@ pub struct SystemState {
     pub secrets: Option<Secrets>,
     /// The secrets whose values callers send.
     pub compared_secrets: ComparedSecrets,
+    /// Whether the data has ever had a readable secret, an OAuth token or the value of a compared secret.
+    pub holds_credentials: bool,
     /// The incoming webhooks of projects, by namespace and name.
     pub webhooks: BTreeMap<(Namespace, String), DeployedWebhook>,
     /// The retained releases, by namespace, project and number. Copies of the state share them.
@@ -437,6 +439,9 @@ impl SystemState {
         if !self.compared_secrets.is_empty() {
             hasher.update(&keys::encode_record(&self.compared_secrets));
         }
+        if self.holds_credentials {
+            hasher.update(&[keys::SYSTEM_CREDENTIALS]);
+        }
         if self.renames != Renames::default() {
             hasher.update(&keys::encode_record(&self.renames));
         }
@@ -533,6 +538,7 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         renames: load_one(store, keys::SYSTEM_RENAMES)?.unwrap_or_default(),
         secrets: load_one(store, keys::SYSTEM_SECRETS)?,
         compared_secrets: load_one(store, keys::SYSTEM_COMPARED_SECRETS)?.unwrap_or_default(),
+        holds_credentials: load_one(store, keys::SYSTEM_CREDENTIALS)?.unwrap_or(false),
         webhooks: load_family(store, keys::SYSTEM_WEBHOOK)?,
         releases: load_family(store, keys::SYSTEM_RELEASE)?,
         rollouts: load_family(store, keys::SYSTEM_ROLLOUT)?,

@@ -11,6 +11,7 @@ mod catalog;
 mod checksums;
 mod collect;
 mod damage;
+mod encryption;
 mod engine;
 mod group;
 mod key;
@@ -41,6 +42,7 @@ use parking_lot::Mutex;
 use crate::limits::{DiskSettings, MERGING_THREADS};
 use catalog::{all_records, record_of};
 use damage::{io_error, open_error};
+use encryption::RowEncryption;
 use engine::{DAMAGE_MARKER, Engine};
 use group::Group;
 use record::RECORDS;
@@ -89,9 +91,14 @@ impl DiskStores {
     pub fn open(directory: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
         let settings = settings.bounded();
         let unused = UnusedRanges::default();
-        let filtered = unused.clone();
+        let encryption = RowEncryption::new(settings.cipher.clone());
+        let (filtered, rewritten) = (unused.clone(), encryption.clone());
+        let filters = move |name: &str| {
+            let encryption = (name != RECORDS).then(|| rewritten.clone());
+            Some(filtered.filters(name, encryption))
+        };
         let database = Database::builder(directory)
-            .with_compaction_filter_factories(Arc::new(move |name| Some(filtered.filters(name))))
+            .with_compaction_filter_factories(Arc::new(filters))
             .cache_size(settings.cache_bytes)
             .worker_threads(MERGING_THREADS)
             .max_cached_files(Some(settings.open_files))
@@ -108,6 +115,7 @@ impl DiskStores {
             database,
             records,
             unused,
+            encryption,
             directory.to_owned(),
         ));
         engine

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use cluster::store::Cipher;
+
 const MIB: u64 = 1024 * 1024;
 
 /// Number of compaction threads. Must be 1: with more, fjall's first thread spins while another compacts, and a
@@ -33,7 +35,7 @@ pub(crate) const SPARE_BYTES: u64 = 32 * MIB;
 pub(crate) const UNMERGED_TABLES_ON_FULL_DISK: usize = 192;
 
 /// Settings of the stores of one node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct DiskSettings {
     /// Size of the node's block cache in bytes. Default 8 MiB: active workers are already in memory, and an idle node
     /// must stay small.
@@ -71,6 +73,8 @@ pub struct DiskSettings {
     pub value_file_bytes: usize,
     /// The free space below which the reclaimer works harder. Default 256 MiB.
     pub reserve_bytes: u64,
+    /// Encrypts the values, but not the keys, whose order the tables need.
+    pub cipher: Cipher,
 }
 
 impl Default for DiskSettings {
@@ -90,6 +94,7 @@ impl Default for DiskSettings {
             large_value_bytes: 2 << 10,
             value_file_bytes: 16 << 20,
             reserve_bytes: 256 * MIB,
+            cipher: Cipher::default(),
         }
     }
 }
@@ -112,6 +117,7 @@ impl DiskSettings {
             large_value_bytes: 16,
             value_file_bytes: 16 << 10,
             reserve_bytes: 0,
+            cipher: Cipher::default(),
         }
     }
 

@@ -40,6 +40,9 @@ pub struct ClusterView {
     /// Whether a later semantics version waits for an operator to finalize the upgrade. Default: false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub upgrade_held: bool,
+    /// Whether the data has credentials, so that nodes encrypt their files and a backup needs a key or consent. Default: false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub holds_credentials: bool,
     /// The target number of replicas per shard. Shards have fewer if there are not enough nodes.
     #[serde(default)]
     pub replicas: u32,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use axum::http::Uri;
 use axum::http::uri::Scheme;
-use cluster_raft::latencies::Latencies;
+use cluster::store::Cipher;
 use cluster_raft::leadership::{ConsoleSink, ProgramSpanSink};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::node::startup::Startup;
@@ -35,7 +35,9 @@ use crate::access::{Access, AllowList, RefusalLog};
 use crate::administration::{balance_quotas, maintain_member};
 use crate::backups::{ScheduledBackups, run_backups};
 use crate::config::{Config, EMBEDDED};
+use crate::credentials::{WatchedClient, record_credentials};
 use crate::data_directory::{lock, subdirectory};
+use crate::data_key::NodeKey;
 use crate::deployment::{collect_programs, complete_rollouts, continue_declared_writes};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
 use crate::http::{
@@ -69,7 +71,7 @@ pub struct Node {
     groups: Groups,
     server: Server,
     /// The background tasks, which end with the node.
-    tasks: [JoinHandle<()>; 11],
+    tasks: [JoinHandle<()>; 12],
     /// The task that ends by itself once `leaving` is set.
     subscriptions: JoinHandle<()>,
     sink: Option<Arc<OtlpSink>>,
@@ -109,11 +111,12 @@ impl Node {
         let (backups, lacks_consent) = (context.backups.clone(), context.has_plain_tokens);
         let test_clock = context.test_clock.as_ref().map(|it| Arc::clone(&it.clock));
         let (bodies, access) = (context.bodies.clone(), context.access.clone());
+        let cipher = Cipher::new(Arc::<NodeKey>::clone(&context.data_key));
         let server = Server::start(listener, context)?;
         let bus = Arc::clone(&buses.traffic);
-        let outgoing = (client(config, http, &egress, &bodies), Arc::clone(&egress));
+        let client = client(config, http, &egress, &bodies);
         let mut settings = groups_config(config, http)?;
-        let (ports, engine) = ports(config, buses, outgoing, sink.clone(), &settings.latencies)?;
+        let (ports, engine) = ports(config, buses, client, cipher, sink.clone(), &settings)?;
         (settings.startup, settings.test_clock, settings.bodies) = (startup, test_clock, bodies);
         settings.console = console.clone().map(|it| it as Arc<dyn ConsoleSink>);
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
@@ -136,6 +139,7 @@ impl Node {
                 bus_gateway,
                 crate::known_secrets::follow(groups.system()),
                 crate::gateway::hide_stand_ins(&gateway),
+                record_credentials(&gateway, &egress),
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),
                 collect_programs(&components.deployment),
@@ -324,6 +328,8 @@ fn http_context(
         bodies: BodyPools::within(usize::try_from(config.worker_memory_mib << 20)?),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
         trust: trust(config),
+        data_key: NodeKey::open(&config.data, config.secrets.as_deref())?,
+        has_undecided_backup: Arc::default(),
         has_plain_tokens: plain_http::check(config, http)?,
         egress: Arc::new(EgressPolicy::new(allowed, access.clone())),
         refused_webhooks: RefusalLog::default(),
@@ -341,15 +347,17 @@ fn http_context(
 fn ports(
     config: &Config,
     buses: Buses,
-    (client, egress): (OutgoingClient, Arc<EgressPolicy>),
+    client: WatchedClient,
+    cipher: Cipher,
     sink: Option<Arc<OtlpSink>>,
-    latencies: &Latencies,
+    settings: &GroupsConfig,
 ) -> anyhow::Result<(Ports, Arc<ProgramCache>)> {
     let folder = |name: &str| subdirectory(&config.data, name);
     let stores = DiskSettings {
         cache_bytes: config.store_cache_mib << 20,
         // The stores must free space before the node has to refuse work.
         reserve_bytes: (config.disk_reserve_mib << 20).saturating_mul(2),
+        cipher: cipher.clone(),
         ..DiskSettings::default()
     };
     // Only a clustered node can restore damaged state from its peers.
@@ -365,15 +373,17 @@ fn ports(
         entropy: Arc::new(SystemEntropy),
         identity_disk: Arc::new(FileDisk::open(&folder("identity")?)?),
         log_disk: Arc::new(
-            FileDisk::open(&folder("log")?)?.with_flush_histogram(latencies.flushes.clone()),
+            FileDisk::open(&folder("log")?)?
+                .with_flush_histogram(settings.latencies.flushes.clone()),
         ),
         spool_disk: Arc::new(FileDisk::open(&folder("received")?)?),
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
+        cipher,
         stores: Arc::new(stores),
         engine: Arc::<ProgramCache>::clone(&engine),
         apply: ThreadPool::start(cores())?,
+        bus_permissions: Arc::<EgressPolicy>::clone(&client.egress),
         http: Arc::new(client),
-        bus_permissions: egress,
         spans: match sink {
             Some(sink) => sink,
             None => Arc::new(NoSpans),
@@ -387,13 +397,17 @@ fn client(
     http: SocketAddr,
     egress: &Arc<EgressPolicy>,
     bodies: &BodyPools,
-) -> OutgoingClient {
+) -> WatchedClient {
     let public_url = config.public_url.clone();
     let public_url = public_url.unwrap_or_else(|| advertised(config, http));
     let is_trusting = matches!(trust(config), Trust::LocalClients { .. });
-    OutgoingClient::new(Arc::clone(egress), public_url)
+    let client = OutgoingClient::new(Arc::clone(egress), public_url)
         .with_response_pool(bodies.responses.clone())
-        .with_trusting_port(is_trusting.then_some(http.port()))
+        .with_trusting_port(is_trusting.then_some(http.port()));
+    WatchedClient {
+        client,
+        egress: Arc::clone(egress),
+    }
 }
 
 /// Adds the outgoing requests that `policy` has refused to the node's problems.

@@ -25,7 +25,7 @@ const FIELD_BYTES_MIN: usize = 40;
 static HIDDEN: RwLock<(BTreeSet<String>, Option<Redactor>)> = RwLock::new((BTreeSet::new(), None));
 
 /// Hides these values from now on.
-pub(crate) fn hide(values: &[String]) {
+pub fn hide(values: &[String]) {
     if values.iter().all(|value| HIDDEN.read().0.contains(value)) {
         return;
     }

@@ -12,6 +12,7 @@ use anyhow::{Context, bail};
 use api::ListedErasure;
 use cluster::engine::script::ScriptEngine;
 use cluster::record::{AddressHash, ErasureRecord, ErasureScope};
+use cluster::store::Cipher;
 use cluster_raft::backup::{NewCluster, RestorePorts, Restored, restore as take_apart};
 use cluster_raft::limits::LogLimits;
 use cluster_raft::ports::disk::FileDisk;
@@ -22,6 +23,7 @@ use transport::ShardId;
 
 use crate::config::Config;
 use crate::data_directory::{LOCK, SUBDIRECTORIES, lock, subdirectory};
+use crate::data_key::NodeKey;
 
 /// The marker file of an unfinished restore.
 const MARK: &str = "restoring";
@@ -88,12 +90,18 @@ pub async fn restore(
     check_empty(data)?;
     let _lock = lock(data)?;
     mark(data)?;
+    // The node protects the new key with its storage key when it starts.
+    let cipher = Cipher::new(NodeKey::open(data, None)?);
     let ports = RestorePorts {
+        cipher: cipher.clone(),
         identity_disk: Arc::new(FileDisk::open(&subdirectory(data, "identity")?)?),
         log_disk: Arc::new(FileDisk::open(&subdirectory(data, "log")?)?),
         stores: Arc::new(DiskStores::open(
             &subdirectory(data, "state")?,
-            DiskSettings::default(),
+            DiskSettings {
+                cipher,
+                ..DiskSettings::default()
+            },
         )?),
         engine: Arc::new(ScriptEngine),
         entropy: Arc::new(SystemEntropy),

@@ -6,6 +6,8 @@ use transport_direct::TlsFiles;
 
 /// The key with which the node authenticates to the bus.
 pub const BUS_KEY: &str = "bus.key";
+/// The keys that protect the key with which the node encrypts its files.
+pub const STORAGE_KEY: &str = "storage.key";
 /// The node's certificate, followed by its intermediates.
 pub const CERTIFICATE: &str = "tls.crt";
 /// The certificate's private key.

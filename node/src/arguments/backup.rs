@@ -26,7 +26,7 @@ pub struct BackupArguments {
     /// s3://BUCKET/PREFIX, the backup is named after the cluster and the current time
     #[arg(long, value_name = "FILE|DIR|URL", default_value = ".", value_hint = ValueHint::AnyPath)]
     pub to: PathBuf,
-    /// Encrypt the backup for this age public key; may be repeated. A bucket needs a key, or `none`
+    /// Encrypt the backup for this age public key; may be repeated. A bucket, or a cluster that holds credentials, needs a key or `none`
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     pub recipient: Vec<String>,
     /// Store only what has changed since this full backup, which a restore then needs too

@@ -1,4 +1,5 @@
-//! Prints tables, JSON and errors. Output for people passes through here, which escapes its control characters.
+//! Prints tables, JSON and errors. Output for people passes through here, which escapes its control characters
+//! and hides readable secrets.
 
 mod indent;
 pub(crate) mod story;
@@ -9,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use api::Problem;
 use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
+use server::known_secrets::redact;
 pub(crate) use server::terminal::shell_word;
 use server::terminal::{escape, escape_styled};
 
@@ -36,19 +38,19 @@ pub fn reserve_stdout() {
 /// Prints an event as a line of JSON, if standard output is reserved for events.
 pub fn event(event: &serde_json::Value) {
     if IS_RESERVED.load(Ordering::Relaxed) {
-        write_line(std::io::stdout().lock(), &event.to_string());
+        write_line(std::io::stdout().lock(), &redact(&event.to_string()));
     }
 }
 
 /// Prints a line to standard output, with its control characters escaped.
 pub fn line(text: &str) {
-    exact_line(&escape(text));
+    exact_line(&escape(&redact(text)));
 }
 
 /// Like [`line()`], for text that Troupe has coloured.
 pub(crate) fn styled_line(text: &str) {
     if colours() || std::io::stdout().is_terminal() {
-        exact_line(&escape_styled(text));
+        exact_line(&escape_styled(&redact(text)));
     } else {
         line(text);
     }
@@ -65,13 +67,13 @@ pub(crate) fn source(text: &str) {
 
 /// Prints a line to standard error, with its control characters escaped. This crate's `eprintln!` calls it.
 pub(crate) fn note(message: std::fmt::Arguments<'_>) {
-    std::eprintln!("{}", escape(&message.to_string()));
+    std::eprintln!("{}", escape(&redact(&message.to_string())));
 }
 
 /// Like [`note`], for text that was rendered with [`colours`].
 pub(crate) fn styled_note(text: &str) {
     if colours() {
-        std::eprintln!("{}", escape_styled(text));
+        std::eprintln!("{}", escape_styled(&redact(text)));
     } else {
         eprintln!("{text}");
     }
@@ -159,7 +161,7 @@ pub fn error(error: &anyhow::Error) {
         }
         return;
     }
-    std::eprintln!("{red}error{end}: {}", escape(&error.to_string()));
+    std::eprintln!("{red}error{end}: {}", escape(&redact(&error.to_string())));
     for cause in error.chain().skip(1) {
         eprintln!("  caused by: {cause}");
     }

@@ -237,6 +237,7 @@ impl Machine {
             }),
             spool_disk: Arc::new(disk(&self.spool, "spool")),
             payload_disk: Arc::new(disk(&self.payloads, "payloads")),
+            cipher: Default::default(),
             stores: Arc::new(TracedStores {
                 inner: self.stores.clone(),
                 files: self.value_files.clone(),
@@ -283,6 +284,7 @@ impl Machine {
         let ports = RestorePorts {
             identity_disk: Arc::new(self.identity.clone()),
             log_disk: Arc::new(self.log.clone()),
+            cipher: Default::default(),
             stores: Arc::new(self.stores.clone()),
             engine: Arc::new(SharingEngine),
             entropy: Arc::new(SimulatedEntropy(Mutex::new(Random::new(

@@ -1,7 +1,7 @@
 //! Tests backup and restore under load: transfers between shards are neither lost nor duplicated, acknowledged messages
 //! survive, and damaged backups are rejected.
 
-mod object_storage;
+pub(crate) mod object_storage;
 mod paused;
 
 use std::collections::BTreeMap;

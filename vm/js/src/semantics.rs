@@ -84,6 +84,8 @@ predicates! {
         records_starts,
         /// The system group lists the secrets that scripts compare, and a stand-in replaces their values in messages.
         replaces_compared_secrets,
+        /// The system group records that the cluster's data has a credential, and nodes then encrypt their files.
+        encrypts_credentials,
         /// A client's message is rejected if it could overflow a mailbox, also behind deferred jobs or through a bare name.
         protects_mailboxes,
         /// The messages of a stream go straight to the shards of their instances, which store the position.

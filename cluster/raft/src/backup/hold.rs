@@ -345,7 +345,8 @@ mod tests {
     #[tokio::test]
     async fn external_payloads_are_inlined() {
         let disk = Arc::new(MemoryDisk::new(1 << 20));
-        let store = PayloadStore::open(disk, 0, PayloadLimits::default()).unwrap();
+        let store =
+            PayloadStore::open(disk, 0, PayloadLimits::default(), Default::default()).unwrap();
         let commands = vec![7; 10_000];
         let reference = Reference::of(&commands);
         let entry = reference.entry(b"stamp");

@@ -12,7 +12,9 @@ use cluster::command::Split;
 use cluster::engine::Engine;
 use cluster::placement::Layout;
 use cluster::record::ErasureRecord;
-use cluster::store::{GroupId, KeyPrefix, SharedStore, StateStore, StoreError, StoreProvider};
+use cluster::store::{
+    Cipher, GroupId, KeyPrefix, SharedStore, StateStore, StoreError, StoreProvider,
+};
 use cluster::system::{Member, MemberState, SystemError};
 use cluster::{Command, Entry, EntryStamp, Outcome, ShardError, ShardGroup, ShardIdentity, System};
 use openraft::storage::RaftLogStorage;
@@ -86,6 +88,8 @@ pub struct RestorePorts {
     pub identity_disk: Arc<dyn Disk>,
     /// The log directory.
     pub log_disk: Arc<dyn Disk>,
+    /// The cipher of the stores, which is activated if the backup has credentials.
+    pub cipher: Cipher,
     /// The state stores.
     pub stores: Arc<dyn StoreProvider>,
     /// The engine that runs worker code when log entries are replayed.
@@ -148,11 +152,13 @@ pub async fn restore<R: Read>(
         node: identity.node,
         stamp: ports.clock.unix_ms(),
         limits: new.log_limits.clone(),
+        cipher: ports.cipher.clone(),
     };
     let (log, threads) = Log::start(Arc::clone(&ports.log_disk), config)?;
     let mut source = Source {
         reader: Reader::new(from)?,
         progress,
+        cipher: ports.cipher.clone(),
     };
     let Some(Record::Header(head)) = source.next()? else {
         return Err(inconsistent("the header is missing"));

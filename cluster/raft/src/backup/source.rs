@@ -4,10 +4,11 @@ use std::io::Read;
 
 use bytes::Bytes;
 use cluster::shard::group::is_group_key;
-use cluster::store::{KeyPrefix, Pair, StateStore, StoreError};
+use cluster::store::{Cipher, KeyPrefix, Pair, StateStore, StoreError};
 use transport::{Incarnation, ShardId};
 
 use super::format::{FormatError, Reader, Record};
+use crate::encryption;
 
 /// The metadata and log entries of a section.
 pub(super) struct Section {
@@ -25,6 +26,7 @@ pub(super) struct Source<R, P> {
     pub(super) reader: Reader<R>,
     /// Receives the number of bytes read so far.
     pub(super) progress: P,
+    pub(super) cipher: Cipher,
 }
 
 impl<R: Read, P: FnMut(u64)> Source<R, P> {
@@ -111,6 +113,14 @@ impl<R: Read, P: FnMut(u64)> Iterator for Pairs<'_, R, P> {
                     tail: Vec::new(),
                 }),
                 Record::Pairs(pairs) => {
+                    if self.keys == Keys::System
+                        && let Err(error) = encryption::notice_pairs(&self.source.cipher, &pairs)
+                    {
+                        return Some(Err(StoreError::Io {
+                            operation: "create its key",
+                            reason: error.to_string().into(),
+                        }));
+                    }
                     self.page = self.keys.convert(sections.last()?.group, pairs).into_iter();
                 }
                 Record::Entries(entries) => sections.last_mut()?.tail.extend(entries),

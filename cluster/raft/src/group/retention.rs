@@ -164,6 +164,7 @@ mod tests {
             node: 1,
             stamp: 0,
             limits,
+            cipher: Default::default(),
         };
         let (log, threads) = Log::start(Arc::new(MemoryDisk::new(1 << 30)), config).unwrap();
         let timing = Timing {

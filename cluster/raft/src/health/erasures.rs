@@ -3,6 +3,8 @@
 //! Each shard and the system group store a mark that increases with every erasure. The node wipes if a local mark is
 //! later than the one that it recorded at its last complete wipe. That covers a crash, an absence and a snapshot alike.
 //! Payload files follow by themselves, once the log no longer refers to them.
+//!
+//! A node also wipes once after it has begun to encrypt, which replaces the files that it wrote before.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,6 +31,8 @@ const POLL: Duration = Duration::from_millis(100);
 
 /// Marks by the group number that their shard would have.
 type Marks = BTreeMap<u32, ErasureMark>;
+/// The number, which no group has, of the mark that stands for the start of encryption.
+const ENCRYPTION: u32 = u32::MAX;
 
 /// The parts of a node that a wipe needs.
 pub(crate) struct Wiper {
@@ -77,6 +81,9 @@ impl Wiper {
     fn marks(&self) -> Marks {
         let router = &self.overview.router;
         let mut marks = Marks::new();
+        if self.overview.log.cipher().is_active() {
+            marks.insert(ENCRYPTION, ErasureMark::default());
+        }
         if let Some(system) = router.system()
             && let Ok(Some(mark)) = erasure_mark(system.group.host().reader())
         {

@@ -1,5 +1,7 @@
 //! The log's configuration, completion callback and statistics.
 
+use cluster::store::Cipher;
+
 use super::LogError;
 use crate::limits::LogLimits;
 
@@ -15,6 +17,8 @@ pub struct LogConfig {
     pub stamp: u64,
     /// The size limits.
     pub limits: LogLimits,
+    /// Encrypts the entries.
+    pub cipher: Cipher,
 }
 
 /// Counters since the log was opened.

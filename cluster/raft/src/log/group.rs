@@ -20,8 +20,9 @@ use super::encoding::{
 };
 use super::handle::Log;
 use super::{GroupId, LogError};
+use crate::encryption;
 use crate::types::{
-    Entry, LeaderId, LogId, Membership, NodeInfo, Payload, ReplicaId, TypeConfig, Vote,
+    Entry, LeaderId, LogId, Membership, NodeInfo, Payload, ReplicaId, SYSTEM, TypeConfig, Vote,
 };
 
 /// A cloneable handle to the log of one group. It also serves as the log reader.
@@ -253,6 +254,9 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for GroupLog<R> {
             }
             first.get_or_insert(index);
             next = index + 1;
+            if self.group.0 == u64::from(SYSTEM.0) {
+                encryption::notice_entry(self.log.cipher(), &entry);
+            }
             encoded.push(encode_entry(&entry));
         }
         let done = Box::new(move |outcome: Result<(), LogError>| {

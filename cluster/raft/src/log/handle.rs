@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cluster::store::Cipher;
 
 use super::config::{Completion, LogStatistics};
 use super::encoding::referenced_payload;
@@ -72,11 +73,15 @@ impl Log {
         &self,
         group: GroupId,
         first: u64,
-        entries: Vec<Bytes>,
+        mut entries: Vec<Bytes>,
         done: Completion,
     ) -> Result<(), LogError> {
         let limit = self.shared.config.limits.write_bytes_max as usize;
-        for entry in &entries {
+        for entry in &mut entries {
+            // Recovery reads the references to payloads, which have no commands.
+            if self.cipher().is_active() && referenced_payload(entry).is_none() {
+                *entry = self.cipher().encrypt(entry).into_owned().into();
+            }
             let bytes = record_bytes(entry.len());
             if bytes > limit {
                 return Err(LogError::EntrySize {
@@ -183,6 +188,12 @@ impl Log {
             state.committed_changed.remove(&group);
             Operation::RemoveGroup { dropped }
         })
+    }
+
+    /// Returns the cipher of this node's files.
+    #[must_use]
+    pub fn cipher(&self) -> &Cipher {
+        &self.shared.config.cipher
     }
 
     /// Returns the groups that have data in the log, sorted.

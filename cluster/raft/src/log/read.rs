@@ -50,7 +50,7 @@ impl Log {
         loop {
             let plan = self.plan_read(group, from, to, bytes_max);
             match fetch(&plan)? {
-                Ok(entries) => return Ok(entries),
+                Ok(entries) => return self.decrypt(entries),
                 Err(stored) if self.is_still_at(&stored) => {
                     return Err(LogError::corrupt(
                         &segment_name(stored.location.segment),
@@ -62,6 +62,13 @@ impl Log {
                 Err(_) => {}
             }
         }
+    }
+
+    fn decrypt(&self, entries: Entries) -> Result<Entries, LogError> {
+        let failed = |cause| LogError::io("decrypting", "an entry", &cause);
+        let decrypt =
+            |(index, stored)| Ok((index, self.cipher().decrypt_shared(stored).map_err(failed)?));
+        entries.into_iter().map(decrypt).collect()
     }
 
     fn plan_read(&self, group: GroupId, from: u64, to: u64, bytes_max: u64) -> Vec<Source> {

@@ -36,6 +36,7 @@ pub(super) fn config(limits: LogLimits) -> LogConfig {
         node: 7,
         stamp: 1000,
         limits,
+        cipher: Default::default(),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cluster::engine::Engine;
-use cluster::store::StoreProvider;
+use cluster::store::{Cipher, StoreProvider};
 use transport::span::SpanSink;
 
 use crate::ports::bus_permissions::BusPermissions;
@@ -30,6 +30,8 @@ pub struct Ports {
     pub spool_disk: Arc<dyn Disk>,
     /// The directory of payload files, which store commands too large for the log.
     pub payload_disk: Arc<dyn Disk>,
+    /// Encrypts the log, the payloads and incoming snapshots. The stores must have the same one.
+    pub cipher: Cipher,
     /// State stores.
     pub stores: Arc<dyn StoreProvider>,
     /// The engine that runs worker code: `cluster::engine::script::ScriptEngine`, or a model in tests.

@@ -113,6 +113,7 @@ async fn open_log(
         node,
         stamp: ports.clock.unix_ms(),
         limits: config.log_limits.clone(),
+        cipher: ports.cipher.clone(),
     };
     let disk = Arc::clone(&ports.log_disk);
     // Opening reads the whole log, so it must not block a thread of the async runtime.
@@ -137,7 +138,8 @@ async fn connect(
     spool::sweep(&*spool_disk).map_err(IdentityError::Io)?;
     let disk = Arc::clone(&ports.payload_disk);
     let limits = config.payload_limits.clone();
-    let payloads = blocking::run(move || PayloadStore::open(disk, reserve, limits)).await;
+    let cipher = ports.cipher.clone();
+    let payloads = blocking::run(move || PayloadStore::open(disk, reserve, limits, cipher)).await;
     let payloads = payloads.and_then(|opened| opened).map_err(|error| {
         StartError::System(format!("cannot open the payload directory: {error}"))
     })?;
@@ -159,6 +161,7 @@ async fn connect(
         endpoint,
         timing,
         spool_disk,
+        ports.cipher.clone(),
         Arc::new(payloads),
         repairs,
         marks,

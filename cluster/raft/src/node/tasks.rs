@@ -85,7 +85,8 @@ impl Tasks {
             fatal,
         ));
         self.spawn(health::payloads::run(payloads, log(), router()));
-        self.spawn(health::formats::enable(router(), Arc::clone(&parts.stores)));
+        let (stores, cipher) = (Arc::clone(&parts.stores), log().cipher().clone());
+        self.spawn(health::formats::enable(router(), stores, cipher));
         self.spawn(health::erasures::run(health::erasures::Wiper {
             overview: Arc::clone(&parts.overview),
             stores: Arc::clone(&parts.stores),

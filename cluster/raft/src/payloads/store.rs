@@ -10,13 +10,14 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
+use cluster::store::Cipher;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::claims::Claims;
 use crate::limits::{PAYLOADS_REPLICATING_MAX, PayloadLimits};
-use crate::ports::disk::{Disk, Fill};
+use crate::ports::disk::{Disk, DiskFile, Fill};
 use crate::types::{NodeId, Reference};
 
 /// The name prefix of a complete file, followed by the hash.
@@ -79,6 +80,7 @@ struct StoredPayload {
 /// The payloads of one node.
 pub struct PayloadStore {
     disk: Arc<dyn Disk>,
+    cipher: Cipher,
     free_bytes_min: u64,
     pub(crate) limits: PayloadLimits,
     held: Mutex<BTreeMap<[u8; 32], StoredPayload>>,
@@ -101,13 +103,14 @@ impl PayloadStore {
         disk: Arc<dyn Disk>,
         free_bytes_min: u64,
         limits: PayloadLimits,
+        cipher: Cipher,
     ) -> io::Result<Arc<Self>> {
         let mut held = BTreeMap::new();
         for name in disk.list()? {
             let hash = name.strip_prefix(COMPLETE_PREFIX).and_then(read_hash);
             match hash {
                 Some(hash) => {
-                    let length = disk.open(&name)?.length_bytes()?;
+                    let length = plain_length(&*disk.open(&name)?)?;
                     let length = u32::try_from(length).unwrap_or(u32::MAX);
                     held.insert(hash, StoredPayload::now(length));
                 }
@@ -118,6 +121,7 @@ impl PayloadStore {
         disk.sync_directory()?;
         Ok(Arc::new(Self {
             disk,
+            cipher,
             free_bytes_min,
             limits,
             held: Mutex::new(held),
@@ -144,7 +148,7 @@ impl PayloadStore {
             "{PARTIAL_PREFIX}{}",
             self.partial.fetch_add(1, Ordering::Relaxed)
         );
-        let written = self.write(&partial, bytes);
+        let written = self.write(&partial, &self.cipher.encrypt(bytes));
         if written.is_err() {
             // Best effort: the first error is the one to report.
             let _ = self.disk.remove(&partial);
@@ -216,15 +220,10 @@ impl PayloadStore {
             return Ok(None);
         }
         let name = file_name(reference.hash);
-        let mut bytes = vec![0; reference.length as usize];
-        let read = self
-            .disk
-            .open(&name)
-            .and_then(|file| file.read_at(0, &mut bytes));
-        match read {
-            Ok(()) if reference.matches(&bytes) => return Ok(Some(Bytes::from(bytes))),
-            Ok(()) => {}
-            Err(error) if is_missing(&error) => {}
+        match self.read(&name) {
+            Ok(bytes) if reference.matches(&bytes) => return Ok(Some(bytes)),
+            Ok(_) => {}
+            Err(error) if is_missing(&error) || error.kind() == io::ErrorKind::InvalidData => {}
             Err(error) => return Err(PayloadError::io("reading")(error)),
         }
         tracing::error!(payload = %reference, "a payload is damaged on this node's disk; fetching it from another node");
@@ -233,6 +232,13 @@ impl PayloadStore {
             Err(error) if !is_missing(&error) => Err(PayloadError::io("removing")(error)),
             _ => Ok(None),
         }
+    }
+
+    fn read(&self, name: &str) -> io::Result<Bytes> {
+        let file = self.disk.open(name)?;
+        let mut stored = vec![0; file.length_bytes()? as usize];
+        file.read_at(0, &mut stored)?;
+        self.cipher.decrypt_shared(stored.into())
     }
 
     /// Removes the payloads that have no `Claim`, are not in `referenced`, and were unused for the grace period.
@@ -375,6 +381,20 @@ impl StoredPayload {
             unneeded_since: Instant::now(),
         }
     }
+}
+
+/// Returns the size of the payload in a file.
+fn plain_length(file: &dyn DiskFile) -> io::Result<u64> {
+    let length = file.length_bytes()?;
+    let mut start = [0; Cipher::MARKER_BYTES];
+    // An unreadable file must not stop the node. It is replaced when it is needed.
+    let is_encrypted = file.read_at(0, &mut start).is_ok() && Cipher::is_encrypted(&start);
+    let overhead = if is_encrypted {
+        Cipher::OVERHEAD_BYTES
+    } else {
+        0
+    };
+    Ok(length.saturating_sub(overhead as u64))
 }
 
 fn is_missing(error: &io::Error) -> bool {

@@ -125,6 +125,7 @@ pub struct Network {
     stalls: stalls::Stalls,
     /// The directory for incoming snapshots.
     spool_disk: Arc<dyn Disk>,
+    cipher: cluster::store::Cipher,
 }
 
 impl Network {
@@ -134,6 +135,7 @@ impl Network {
         endpoint: Arc<Endpoint>,
         timing: NetworkTiming,
         spool_disk: Arc<dyn Disk>,
+        cipher: cluster::store::Cipher,
         payloads: Arc<Payloads>,
         repairs: Arc<Repairs>,
         flush_marks: Arc<FlushMarks>,
@@ -156,6 +158,7 @@ impl Network {
             repairs,
             flush_marks,
             spool_disk,
+            cipher,
         })
     }
 

@@ -22,12 +22,13 @@ use super::failures::{call_error, network_error, refused};
 use super::messages::{ReplicaAddress, Request, Response, WireChunk};
 use super::resumption::{ChunkSummary, Received, align};
 use super::{CallError, Network};
+use crate::encryption;
 use crate::limits::{SPOOL_FILE_BYTES, install_time};
 use crate::operation::{Operation, OperationKind};
 use crate::ports::blocking;
 use crate::state_machine::host::{Raft, Snapshot, SnapshotData, SnapshotMeta};
 use crate::state_machine::spool::Spool;
-use crate::types::{Config, NodeId, Vote};
+use crate::types::{Config, NodeId, SYSTEM, Vote};
 
 /// A failed chunk would otherwise start the whole transfer again.
 const CHUNK_RETRIES: u32 = 5;
@@ -446,8 +447,10 @@ async fn store(
         let reason = format!("the snapshot exceeds the limit of {bytes_max} bytes");
         return Err(Response::Failed(reason));
     }
+    let cipher = (group.group() == SYSTEM).then(|| network.cipher.clone());
     let stored = blocking::run(move || {
-        let result = incoming.append(&chunk.pairs, reused);
+        let noticed = cipher.map_or(Ok(()), |it| encryption::notice_pairs(&it, &chunk.pairs));
+        let result = noticed.and_then(|()| incoming.append(&chunk.pairs, reused));
         (incoming, result)
     });
     let (mut incoming, result) = stored.await.map_err(|error| failed(&error))?;
@@ -479,7 +482,11 @@ fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Opti
         None => {
             let disk = Arc::clone(&network.spool_disk);
             (
-                Spool::new(disk, network.timing.spool_free_bytes_min),
+                Spool::new(
+                    disk,
+                    network.timing.spool_free_bytes_min,
+                    network.cipher.clone(),
+                ),
                 Received::default(),
             )
         }

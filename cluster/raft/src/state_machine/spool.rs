@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use cluster::store::{Pair, StoreError};
+use cluster::store::{Cipher, Pair, StoreError};
 
 use crate::limits::SPOOL_FILE_BYTES;
 use crate::ports::disk::{Disk, DiskFile, Fill};
@@ -44,6 +44,7 @@ pub struct Position {
 /// A snapshot on disk, as chunks of pairs.
 pub struct Spool {
     disk: Arc<dyn Disk>,
+    cipher: Cipher,
     number: u64,
     free_bytes_min: u64,
     parts: Vec<Part>,
@@ -57,9 +58,10 @@ pub struct Spool {
 impl Spool {
     /// Creates an empty spool that leaves `free_bytes_min` free on `disk`.
     #[must_use]
-    pub fn new(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Self {
+    pub fn new(disk: Arc<dyn Disk>, free_bytes_min: u64, cipher: Cipher) -> Self {
         Self {
             disk,
+            cipher,
             number: SPOOLS.fetch_add(1, Ordering::Relaxed),
             free_bytes_min,
             parts: Vec::new(),
@@ -74,6 +76,7 @@ impl Spool {
     /// `StorageFull` if the disk has too little free space, or another I/O error.
     pub fn append(&mut self, pairs: &[Pair]) -> io::Result<Position> {
         let chunk = encoding::encode(&pairs);
+        let chunk = self.cipher.encrypt(&chunk);
         let length = u32::try_from(chunk.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
         let mut frame = Vec::with_capacity(HEAD_BYTES + chunk.len());
         frame.extend_from_slice(&length.to_le_bytes());
@@ -156,7 +159,7 @@ impl Spool {
         if crc32fast::hash(&chunk) != u32::from_le_bytes([e, f, g, h]) {
             return Err(source(&"a chunk was damaged on disk"));
         }
-        Ok(Bytes::from(chunk))
+        self.cipher.decrypt_shared(chunk.into()).map_err(failed)
     }
 }
 
@@ -238,7 +241,7 @@ mod tests {
     }
 
     fn spool(disk: &MemoryDisk) -> Spool {
-        Spool::new(Arc::new(disk.clone()), FREE)
+        Spool::new(Arc::new(disk.clone()), FREE, Cipher::default())
     }
 
     #[test]

@@ -54,7 +54,12 @@ impl Overview {
         }));
         problems.extend(self.outdated_system_replica());
         problems.extend(self.wipe_failure.lock().as_ref().map(|reason| {
-            let text = format!("its files still contain erased data: {reason}");
+            let or_plain = if self.log.cipher().is_active() {
+                " or data from before its encryption"
+            } else {
+                ""
+            };
+            let text = format!("its files still contain erased data{or_plain}: {reason}");
             Problem::warning("erasure", text)
         }));
         problems.extend(

@@ -25,7 +25,7 @@ pub(super) enum Effort {
     Routine,
     /// A tenth.
     LowSpace,
-    /// None.
+    /// None. Files from before the cipher was active are replaced too.
     Complete,
 }
 
@@ -79,8 +79,13 @@ impl<'a> Collector<'a> {
                 return Ok(());
             }
             let start = Instant::now();
-            let directory = self.base.values.file(id)?.directory()?;
-            let live = self.live_if_sparse(id, &directory)?;
+            let file = self.base.values.file(id)?;
+            let directory = file.directory()?;
+            let live = if self.effort == Effort::Complete && file.lacks_encryption()? {
+                Some(self.live(id, &directory)?)
+            } else {
+                self.live_if_sparse(id, &directory)?
+            };
             self.search_time += start.elapsed();
             match live {
                 Some(live) => self.empty(id, live)?,

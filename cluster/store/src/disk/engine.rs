@@ -18,6 +18,7 @@ use parking_lot::{Condvar, Mutex};
 use super::base::Base;
 use super::checksums::find_damage;
 use super::damage::{DamagedGroups, describe};
+use super::encryption::RowEncryption;
 use super::group::Group;
 use super::record::STARTED;
 use super::unused::UnusedRanges;
@@ -36,6 +37,7 @@ pub(super) struct Engine {
     /// Held while records change and keyspaces are created or deleted. Taken after `groups` and a group's `writing`.
     pub(super) catalog: Mutex<()>,
     pub(super) unused: UnusedRanges,
+    pub(super) encryption: RowEncryption,
     pub(super) groups: Mutex<BTreeMap<GroupId, Arc<Group>>>,
     pub(super) signal: Mutex<WriterSignal>,
     /// Bytes of all groups that are committed but not durable.
@@ -89,6 +91,7 @@ impl Engine {
         database: Database,
         records: Keyspace,
         unused: UnusedRanges,
+        encryption: RowEncryption,
         directory: PathBuf,
     ) -> Self {
         Self {
@@ -97,6 +100,7 @@ impl Engine {
             records,
             catalog: Mutex::default(),
             unused,
+            encryption,
             groups: Mutex::default(),
             signal: Mutex::default(),
             unflushed: Arc::default(),
@@ -262,7 +266,9 @@ impl Engine {
             Entry::Vacant(new) => {
                 // Each table takes a sequence number, and each startup skips more than a table can have files.
                 let unused_id = self.database.supervisor.seqno.get();
-                Arc::clone(new.insert(ValueFiles::open(keyspace.path(), unused_id)?.into()))
+                let files =
+                    ValueFiles::open(keyspace.path(), unused_id, self.settings.cipher.clone())?;
+                Arc::clone(new.insert(files.into()))
             }
         };
         Ok(Base { keyspace, values })

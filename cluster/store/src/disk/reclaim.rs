@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::Instant;
 
+use cluster::store::Cipher;
 use fjall::AbstractTree;
 
 use super::base::Base;
@@ -119,7 +120,8 @@ fn visit(
     }
 }
 
-/// Removes all deleted data from all keyspaces. The error describes why some of it remains.
+/// Removes all deleted data from all keyspaces, and encrypts the rest if the cipher is active. The error describes why
+/// some of it remains.
 fn compact(engine: &Engine, is_stopped: &dyn Fn() -> bool) -> Result<(), String> {
     let groups = Vec::from_iter(engine.groups.lock().values().cloned());
     for group in groups {
@@ -207,18 +209,22 @@ fn has_many_deletions(base: &Base) -> bool {
 /// Rewrites all tables without their deleted and overwritten rows. Returns false if the result might not fit the disk.
 fn rewrite_tables(engine: &Engine, base: &Base) -> fjall::Result<bool> {
     let available = engine.free_bytes().saturating_sub(SPARE_BYTES);
-    if base.disk_space() > available {
+    // Rows that get encrypted take more space than they did.
+    let encrypts = engine.settings.cipher.is_active();
+    let overhead_bytes = if encrypts { Cipher::OVERHEAD_BYTES } else { 0 };
+    if encrypts || base.disk_space() > available {
         let mut live_bytes = 0;
         for row in base.iter() {
             let (key, value) = row.into_inner()?;
-            live_bytes += (key.len() + value.len()) as u64;
+            live_bytes += (key.len() + value.len() + overhead_bytes) as u64;
             if live_bytes > available {
                 return Ok(false);
             }
         }
     }
     let oldest_needed = engine.oldest_needed_sequence_number()?;
-    (base.tree).major_compact(engine.settings.table_bytes, oldest_needed)?;
+    let rewrite = || (base.tree).major_compact(engine.settings.table_bytes, oldest_needed);
+    engine.encryption.during(rewrite)?;
     engine.oldest_needed_sequence_number()?;
     prune_table_lists(engine, base);
     Ok(true)

@@ -3,9 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use cluster::store::Cipher;
 use fjall::AbstractTree;
 
 use super::base::Base;
+use super::encryption;
 use super::engine::Engine;
 use super::values::{NewFile, Reference};
 use crate::limits::{SPARE_BYTES, UNMERGED_TABLES_ON_FULL_DISK};
@@ -47,9 +49,10 @@ fn may_merge(engine: &Engine, base: &Base) -> bool {
         || base.l0_table_count() >= UNMERGED_TABLES_ON_FULL_DISK
 }
 
-/// Passes rows on to a table, and replaces their large values by references to new value files.
+/// Passes rows on to a table, and replaces their large values by references to new value files. Encrypts the others.
 pub(super) struct Separator<'a> {
     base: &'a Base,
+    cipher: Cipher,
     /// The size from which a value is stored in a file.
     value_bytes_min: usize,
     file_bytes: usize,
@@ -65,6 +68,7 @@ impl<'a> Separator<'a> {
         let large_value_bytes = engine.settings.large_value_bytes;
         Self {
             base,
+            cipher: engine.settings.cipher.clone(),
             value_bytes_min: if is_enabled {
                 large_value_bytes
             } else {
@@ -78,7 +82,19 @@ impl<'a> Separator<'a> {
     }
 
     fn is_separate(&self, value: &[u8]) -> bool {
-        value.len() >= self.value_bytes_min || Reference::resembles(value)
+        value.len() >= self.value_bytes_min
+            || Reference::resembles(value)
+            || Cipher::is_encrypted(value)
+    }
+
+    fn write_small(
+        &self,
+        table: &mut Sink<'_>,
+        key: &[u8],
+        value: Option<&Bytes>,
+    ) -> fjall::Result<()> {
+        let row = value.map(|value| encryption::row(&self.cipher, value));
+        table(key, row.as_deref())
     }
 
     pub(super) fn write(
@@ -88,7 +104,7 @@ impl<'a> Separator<'a> {
         value: Option<&Bytes>,
     ) -> fjall::Result<()> {
         if self.rows.is_empty() && !value.is_some_and(|value| self.is_separate(value)) {
-            return table(key, value.map(|value| &value[..]));
+            return self.write_small(table, key, value);
         }
         self.bytes += size_of::<(Bytes, Bytes)>() + key.len() + value.map_or(0, Bytes::len);
         self.rows
@@ -114,10 +130,11 @@ impl<'a> Separator<'a> {
         self.files.push(file);
         let mut references = references.iter().map(Reference::encode);
         for (key, value) in &rows {
-            let value = value.as_deref();
-            let reference =
-                (value.filter(|value| self.is_separate(value))).and_then(|_| references.next());
-            table(key, reference.as_deref().or(value))?;
+            let large = value.as_ref().filter(|value| self.is_separate(value));
+            match large.and_then(|_| references.next()) {
+                Some(reference) => table(key, Some(&reference))?,
+                None => self.write_small(table, key, value.as_ref())?,
+            }
         }
         Ok(())
     }

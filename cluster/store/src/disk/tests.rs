@@ -1,5 +1,6 @@
 //! Tests beyond the conformance suite: stalled and failing disks, corruption, and files left by crashes.
 
+mod encryption;
 mod splits;
 mod values;
 

@@ -11,6 +11,8 @@ use bytes::Bytes;
 use cluster::store::KeyRange;
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 
+use super::encryption::RowEncryption;
+
 /// The stored keys from `from` on and below `until`, including a former group's index key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Gap {
@@ -79,10 +81,15 @@ impl UnusedRanges {
     }
 
     /// Returns the source of compaction filters for a keyspace.
-    pub(super) fn filters(&self, keyspace: &str) -> Arc<dyn Factory> {
+    pub(super) fn filters(
+        &self,
+        keyspace: &str,
+        encryption: Option<RowEncryption>,
+    ) -> Arc<dyn Factory> {
         Arc::new(FilterFactory {
             unused: self.clone(),
             keyspace: keyspace.to_owned(),
+            encryption,
         })
     }
 }
@@ -90,6 +97,7 @@ impl UnusedRanges {
 struct FilterFactory {
     unused: UnusedRanges,
     keyspace: String,
+    encryption: Option<RowEncryption>,
 }
 
 impl Factory for FilterFactory {
@@ -98,23 +106,33 @@ impl Factory for FilterFactory {
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(GapFilter(self.unused.of(&self.keyspace)))
+        Box::new(Filter {
+            gaps: self.unused.of(&self.keyspace),
+            encryption: self.encryption.clone().filter(RowEncryption::is_running),
+        })
     }
 }
 
-struct GapFilter(Vec<Gap>);
+/// fjall takes one filter for a keyspace, so it also encrypts.
+struct Filter {
+    gaps: Vec<Gap>,
+    encryption: Option<RowEncryption>,
+}
 
-impl CompactionFilter for GapFilter {
+impl CompactionFilter for Filter {
     fn filter_item(
         &mut self,
         item: ItemAccessor<'_>,
         _: &Context,
     ) -> Result<Verdict, fjall::LsmError> {
         // No tombstone is needed: older values of the key are never read either.
-        if self.0.iter().any(|gap| gap.contains(item.key())) {
-            Ok(Verdict::Destroy)
-        } else {
-            Ok(Verdict::Keep)
+        if self.gaps.iter().any(|gap| gap.contains(item.key())) {
+            return Ok(Verdict::Destroy);
         }
+        let Some(encryption) = &self.encryption else {
+            return Ok(Verdict::Keep);
+        };
+        let replacement = encryption.replacement(&item.value()?);
+        Ok(replacement.map_or(Verdict::Keep, |row| Verdict::ReplaceValue(row.into())))
     }
 }

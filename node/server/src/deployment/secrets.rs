@@ -40,6 +40,12 @@ impl Deployment {
             unknown: false,
         })?;
         crate::known_secrets::hide(&readable);
+        let encrypts = self.gateway.supports(Semantics::encrypts_credentials);
+        if encrypts && !readable.is_empty() && !system.holds_credentials {
+            // Nodes start to encrypt at this entry, so it must precede the values.
+            self.record_and_apply(SystemCommand::RecordCredentials)
+                .await?;
+        }
         self.record_and_apply(SystemCommand::RecordSecrets(Secrets { salt, readable }))
             .await?;
         Ok(self.salt())

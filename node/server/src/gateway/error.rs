@@ -207,6 +207,7 @@ impl GatewayError {
                 codes::SEMANTICS => (409, "not supported by all nodes"),
                 codes::MEMBER_IN_USE => (409, "the member is in use"),
                 codes::BACKUP_FAILED => (503, "backup failed"),
+                codes::BACKUP_KEY => (409, "the backup needs a decision about encryption"),
                 codes::BACKUP_GONE => (410, "the backup cannot be resumed"),
                 codes::HAS_QUORUM => (409, "the group still has a quorum"),
                 codes::RECOVER_SOURCE => (409, "cannot recover from this node"),
@@ -300,6 +301,10 @@ fn refused_hint(code: &str) -> Option<&'static str> {
         codes::NOT_RESUMED => {
             "for a suspended run, deploy a fix that leaves its completed part unchanged, or migrate with `troupe migrate` \
              and its options first; if the fix is in another worker, resume with `--keep-program`"
+        }
+        codes::BACKUP_KEY => {
+            "pass --recipient to `troupe backup`, with a public key from `age-keygen`, or with `none` if you protect the \
+             file yourself; other clients add `?credentials=true`"
         }
         codes::BACKUP_GONE => "start a new backup by omitting `cut` and `from`",
         codes::RUNNING => "send it a message with `troupe send`, or stop it with `troupe kill`",

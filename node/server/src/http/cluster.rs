@@ -226,6 +226,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         paused: system.is_paused(),
         semantics: system.semantics.number(),
         upgrade_held: system.is_upgrade_held(),
+        holds_credentials: system.holds_credentials,
         replicas: system.settings.replicas,
         nodes: nodes.collect(),
         backup: None,

@@ -108,6 +108,10 @@ pub struct SharedState {
     pub cluster: String,
     /// Whether other machines send their tokens unencrypted, without the operator's consent.
     pub has_plain_tokens: bool,
+    /// The key of the node's files.
+    pub(crate) data_key: Arc<crate::data_key::NodeKey>,
+    /// Whether the last backup from this node had credentials, and no decision about its encryption.
+    pub(crate) has_undecided_backup: Arc<AtomicBool>,
     /// The node's startup progress.
     pub startup: Startup,
     /// The components that carry out requests; unset until the node has joined its cluster.

@@ -17,6 +17,7 @@ mod pools;
 mod redirect;
 mod refusals;
 mod secrets;
+mod sightings;
 mod signing;
 mod stand_ins;
 mod stream;

@@ -33,6 +33,8 @@ pub struct EgressPolicy {
     development: RwLock<DevelopmentSecrets>,
     /// The requests that these rules have recently refused.
     pub refused: super::refusals::RefusedRequests,
+    /// The credentials that workers meet in their requests.
+    pub(crate) sightings: super::sightings::Sightings,
 }
 
 impl EgressPolicy {
@@ -44,6 +46,7 @@ impl EgressPolicy {
             access,
             development: RwLock::default(),
             refused: super::refusals::RefusedRequests::default(),
+            sightings: super::sightings::Sightings::default(),
         }
     }
 

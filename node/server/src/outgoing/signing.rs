@@ -37,8 +37,12 @@ pub(super) fn answer(
     };
     if hash == "EQUALS" {
         let secret = egress.secret(&request.namespace, name)?;
-        let is_equal =
-            has_digest(&secret.text, data) || has_digest(&stand_ins::of(&secret.text), data);
+        let has_value = has_digest(&secret.text, data);
+        if has_value {
+            // No stand-in has replaced the token, for example because it is short or arrived encoded.
+            egress.sightings.report();
+        }
+        let is_equal = has_value || has_digest(&stand_ins::of(&secret.text), data);
         if is_equal {
             crate::known_secrets::hide_private(&secret.text);
         }

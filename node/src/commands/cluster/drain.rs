@@ -157,6 +157,7 @@ mod tests {
             paused: false,
             semantics: 1,
             upgrade_held: false,
+            holds_credentials: false,
             replicas: 3,
             nodes,
             groups: Vec::new(),

@@ -8,8 +8,9 @@ use super::*;
 
 const PREFIX: &str = "s3://backups/bank";
 /// Key pairs that `age-keygen` generated for these tests.
-const PUBLIC_KEY: &str = "age1swk7nppe0acvvc9rg67hqkwnnvfv0pk25payxflgpsw2k77gya0sqnn5zr";
-const PRIVATE_KEY: &str =
+pub(crate) const PUBLIC_KEY: &str =
+    "age1swk7nppe0acvvc9rg67hqkwnnvfv0pk25payxflgpsw2k77gya0sqnn5zr";
+pub(crate) const PRIVATE_KEY: &str =
     "AGE-SECRET-KEY-1UP040FU94QKA08DDE95XHPY6JDT429SGWSSUMSUKRXVGGACYM9NQ34NHLH";
 const OTHER_PRIVATE_KEY: &str =
     "AGE-SECRET-KEY-1JN98WGN6F5RT3XKTA3LDMYH0ZHSESW02GLQPSTMREWQU7QXWNDFS587K5M";

@@ -9,5 +9,6 @@ mod origins_and_namespaces;
 mod read_permissions;
 mod secrets;
 mod secured_bus;
+mod stored_credentials;
 mod user_tokens;
 mod webhooks;

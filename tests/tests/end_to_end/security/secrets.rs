@@ -42,25 +42,29 @@ fn repeat(received: &RecordedRequest) -> Option<String> {
 
 /// Returns the files below a directory that contain the secret.
 pub(super) fn with_secret(directory: &Path) -> Vec<String> {
+    with_text(directory, SECRET)
+}
+
+/// Returns the files below a directory that contain a text.
+pub(super) fn with_text(directory: &Path, text: &str) -> Vec<String> {
     // The running node may rename or delete a file during the scan. Skipping that file could miss the secret.
     until("a complete scan of the data", TIMEOUT, || {
-        match scan(directory) {
+        match scan(directory, text) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
             found => Some(found.unwrap()),
         }
     })
 }
 
-fn scan(directory: &Path) -> std::io::Result<Vec<String>> {
+fn scan(directory: &Path, text: &str) -> std::io::Result<Vec<String>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory)? {
         let path = entry?.path();
         if path.is_dir() {
-            found.extend(scan(&path)?);
+            found.extend(scan(&path, text)?);
         } else {
             let bytes = std::fs::read(&path)?;
-            let mut windows = bytes.windows(SECRET.len());
-            if windows.any(|window| window == SECRET.as_bytes()) {
+            if String::from_utf8_lossy(&bytes).contains(text) {
                 found.push(path.display().to_string());
             }
         }

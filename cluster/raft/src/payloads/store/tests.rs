@@ -8,7 +8,7 @@ fn open(disk: &MemoryDisk) -> Arc<PayloadStore> {
         grace_ms: 60_000,
         ..PayloadLimits::default()
     };
-    PayloadStore::open(Arc::new(disk.clone()), 1 << 10, limits).unwrap()
+    PayloadStore::open(Arc::new(disk.clone()), 1 << 10, limits, Default::default()).unwrap()
 }
 
 fn payload(number: u8, length: usize) -> (Reference, Vec<u8>) {

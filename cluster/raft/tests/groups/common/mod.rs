@@ -101,6 +101,7 @@ impl Machine {
             log_disk: Arc::new(self.log.clone()),
             spool_disk: Arc::new(self.spool.clone()),
             payload_disk: Arc::new(self.payloads.clone()),
+            cipher: Default::default(),
             stores: Arc::new(DamageableStores {
                 inner: self.stores.clone(),
                 damaged: Arc::clone(&self.damaged),
@@ -123,6 +124,7 @@ impl Machine {
         RestorePorts {
             identity_disk: Arc::new(self.identity.clone()),
             log_disk: Arc::new(self.log.clone()),
+            cipher: Default::default(),
             stores: Arc::new(self.stores.clone()),
             engine: Arc::clone(&self.engine),
             entropy: Arc::new(SystemEntropy),

@@ -276,7 +276,8 @@ fn remove_checksum(stores: &DiskStores, key: &[u8]) {
 fn substitute(path: &Path, key: Vec<u8>) {
     let id = path.file_name().unwrap().to_str().unwrap().parse().unwrap();
     let other = TempDir::new().unwrap();
-    let files = crate::disk::values::ValueFiles::open(other.path(), id).unwrap();
+    let files =
+        crate::disk::values::ValueFiles::open(other.path(), id, Default::default()).unwrap();
     files.create(&[(key.into(), value(2))]).unwrap();
     std::fs::copy(files.path(id), path).unwrap();
 }

@@ -1,7 +1,8 @@
 //! The format of a value file.
 //!
 //! The file's content is cut into blocks of a fixed size. After them come a directory of the keys, and the directory's
-//! offset. Each block and the directory is a frame: a length, a checksum, and data compressed with LZ4.
+//! offset. Each block and the directory is a frame: a length, a checksum, and data compressed with LZ4. The data
+//! of all frames of a file is then encrypted, or that of none.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,6 +12,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use bytes::{Buf, Bytes};
+use cluster::store::Cipher;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -45,13 +47,20 @@ pub(super) fn write(
     path: &Path,
     id: u64,
     pairs: &[(Bytes, Bytes)],
+    cipher: &Cipher,
 ) -> io::Result<(u64, Vec<Reference>)> {
+    // The cipher may become active meanwhile.
+    let cipher = if cipher.is_active() {
+        cipher
+    } else {
+        &Cipher::default()
+    };
     let mut content = Content::default();
     let values = Vec::from_iter(pairs.iter().map(|(_, value)| content.add(value)));
     let mut to = BufWriter::with_capacity(256 << 10, File::create(path)?);
     let (mut offsets, mut end) = (vec![0], 0);
     for block in content.bytes.chunks(BLOCK_BYTES) {
-        end += write_frame(&mut to, block, block_seed(id, end))?;
+        end += write_frame(&mut to, block, block_seed(id, end), cipher)?;
         offsets.push(end);
     }
     let keys = pairs.iter().map(|(key, value)| (key.clone(), value.len()));
@@ -60,7 +69,7 @@ pub(super) fn write(
         keys: keys.collect(),
     };
     let directory = postcard::to_stdvec(&directory).map_err(io::Error::other)?;
-    let directory_bytes = write_frame(&mut to, &directory, directory_seed(id, end))?;
+    let directory_bytes = write_frame(&mut to, &directory, directory_seed(id, end), cipher)?;
     to.write_all(&(end as u64).to_le_bytes())?;
     to.into_inner()?.sync_all()?;
 
@@ -80,8 +89,9 @@ pub(super) fn write(
     Ok((bytes as u64, references.collect()))
 }
 
-fn write_frame(to: &mut impl Write, data: &[u8], seed: u64) -> io::Result<usize> {
+fn write_frame(to: &mut impl Write, data: &[u8], seed: u64, cipher: &Cipher) -> io::Result<usize> {
     let compressed = lz4_flex::compress_prepend_size(data);
+    let compressed = cipher.encrypt(&compressed);
     to.write_all(&(compressed.len() as u32).to_le_bytes())?;
     to.write_all(&xxh3_64_with_seed(&compressed, seed).to_le_bytes())?;
     to.write_all(&compressed)?;
@@ -97,8 +107,9 @@ fn take_frame<'a>(from: &mut &'a [u8], seed: u64) -> io::Result<&'a [u8]> {
         .ok_or_else(|| damaged("a checksum of a value file does not match"))
 }
 
-fn decompress(data: &[u8]) -> io::Result<Vec<u8>> {
-    lz4_flex::decompress_size_prepended(data).map_err(|error| damaged(error.to_string()))
+fn decompress(data: &[u8], cipher: &Cipher) -> io::Result<Vec<u8>> {
+    lz4_flex::decompress_size_prepended(&cipher.decrypt(data)?)
+        .map_err(|error| damaged(error.to_string()))
 }
 
 fn damaged(reason: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -109,6 +120,7 @@ fn damaged(reason: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::E
 pub(in crate::disk) struct ValueFile {
     id: u64,
     file: File,
+    cipher: Cipher,
     /// The offset and the content of the block that was read last, in which the next key's value often starts.
     block: Option<(usize, Vec<u8>)>,
     /// The size of each key's value, once a reference without a checksum has been read.
@@ -116,13 +128,14 @@ pub(in crate::disk) struct ValueFile {
 }
 
 impl ValueFile {
-    pub(super) fn open(path: &Path, id: u64) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, id: u64, cipher: Cipher) -> io::Result<Self> {
         let named = |error: io::Error| {
             io::Error::new(error.kind(), format!("`{}`: {error}", path.display()))
         };
         Ok(Self {
             id,
             file: File::open(path).map_err(named)?,
+            cipher,
             block: None,
             sizes: None,
         })
@@ -170,7 +183,7 @@ impl ValueFile {
                 let frame = take_frame(&mut frames, block_seed(self.id, offset))?;
                 let block = match self.block.take() {
                     Some((last, block)) if last == offset => block,
-                    _ => decompress(frame)?,
+                    _ => decompress(frame, &self.cipher)?,
                 };
                 let start = at % BLOCK_BYTES;
                 let end = BLOCK_BYTES.min(start + content.end - at);
@@ -195,7 +208,18 @@ impl ValueFile {
         let range = self.directory_range()?;
         let stored = self.read_range(&range)?;
         let frame = take_frame(&mut &stored[..], directory_seed(self.id, range.start))?;
-        postcard::from_bytes(&decompress(frame)?).map_err(damaged)
+        postcard::from_bytes(&decompress(frame, &self.cipher)?).map_err(damaged)
+    }
+
+    /// Returns whether the file was written before the cipher became active.
+    pub(in crate::disk) fn lacks_encryption(&self) -> io::Result<bool> {
+        if !self.cipher.is_active() {
+            return Ok(false);
+        }
+        let range = self.directory_range()?;
+        let stored = self.read_range(&range)?;
+        let frame = take_frame(&mut &stored[..], directory_seed(self.id, range.start))?;
+        Ok(!Cipher::is_encrypted(frame))
     }
 
     /// Verifies all checksums. `pace` runs after every `pace_bytes` bytes, to throttle or abort.

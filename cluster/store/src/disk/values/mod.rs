@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use cluster::store::Cipher;
 use parking_lot::{Mutex, RwLock};
 
 pub(super) use file::{Directory, ValueFile};
@@ -28,6 +29,7 @@ const PARTIAL: &str = "part";
 /// The value files of one keyspace.
 pub(super) struct ValueFiles {
     directory: PathBuf,
+    cipher: Cipher,
     next_id: AtomicU64,
     /// The size of each file whose references have been written.
     sizes: Mutex<BTreeMap<u64, u64>>,
@@ -57,7 +59,7 @@ impl ValueFiles {
     ///
     /// `unused_id` must exceed the id of every file that has ever existed. The directory cannot show that, because it
     /// may have lost the newest file, to which tables still refer.
-    pub(super) fn open(keyspace: &Path, unused_id: u64) -> io::Result<Self> {
+    pub(super) fn open(keyspace: &Path, unused_id: u64, cipher: Cipher) -> io::Result<Self> {
         let directory = keyspace.join(DIRECTORY);
         let entries = match std::fs::read_dir(&directory) {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
@@ -75,6 +77,7 @@ impl ValueFiles {
         let after_newest = sizes.keys().next_back().map_or(0, |id| id + 1);
         Ok(Self {
             directory,
+            cipher,
             next_id: AtomicU64::new(unused_id.max(after_newest)),
             sizes: Mutex::new(sizes),
             epoch: RwLock::default(),
@@ -88,7 +91,7 @@ impl ValueFiles {
     }
 
     pub(super) fn file(&self, id: u64) -> io::Result<ValueFile> {
-        ValueFile::open(&self.path(id), id)
+        ValueFile::open(&self.path(id), id, self.cipher.clone())
     }
 
     /// Returns the files that tables may refer to.
@@ -115,7 +118,7 @@ impl ValueFiles {
         }
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let partial = self.path(id).with_extension(PARTIAL);
-        let (bytes, references) = file::write(&partial, id, pairs)
+        let (bytes, references) = file::write(&partial, id, pairs, &self.cipher)
             .inspect_err(|_| drop(std::fs::remove_file(&partial)))?;
         std::fs::rename(&partial, self.path(id))?;
         File::open(&self.directory)?.sync_all()?;
@@ -181,6 +184,9 @@ impl ValueReader {
     pub(super) fn value(&mut self, key: &[u8], stored: &[u8]) -> io::Result<Bytes> {
         match Reference::decode(stored)? {
             Some(reference) => self.read(key, &reference),
+            None if Cipher::is_encrypted(stored) => {
+                Ok(self.files.cipher.decrypt(stored)?.into_owned().into())
+            }
             // Copy, because a slice would keep its whole block in memory.
             None => Ok(Bytes::copy_from_slice(stored)),
         }

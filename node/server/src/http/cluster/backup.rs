@@ -3,6 +3,8 @@
 //! An error aborts the connection, so a partial file never looks complete. `?cut=N&from=BYTE` resumes the download of
 //! backup `N`, and `DELETE` releases the state that the node retains for resuming.
 
+use std::sync::atomic::Ordering;
+
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -15,7 +17,7 @@ use crate::gateway::GatewayError;
 use crate::http::Context;
 use crate::http::request::Parameters;
 
-/// `?cut=N&from=BYTE`
+/// `?credentials=true`, or `?cut=N&from=BYTE`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct ResumeParameters {
@@ -23,6 +25,10 @@ pub(in crate::http) struct ResumeParameters {
     cut: Option<u64>,
     /// The byte offset at which to resume.
     from: Option<u64>,
+    /// Confirms that the client encrypts the backup, or accepts that it has the cluster's credentials in plain text.
+    #[serde(default)]
+    #[param(required = false)]
+    credentials: bool,
 }
 
 /// `POST /v1/cluster/backup`
@@ -31,7 +37,13 @@ pub(in crate::http) async fn make(
     Parameters(resume): Parameters<ResumeParameters>,
 ) -> Result<Response, GatewayError> {
     let backup = match (resume.cut, resume.from) {
-        (None, None) => context.administration()?.backup().await?,
+        (None, None) => {
+            let started = context.administration()?.backup(resume.credentials).await?;
+            context
+                .has_undecided_backup
+                .store(started.is_undecided, Ordering::Relaxed);
+            started.backup
+        }
         (Some(cut), Some(from)) => context.administration()?.resume_backup(cut, from)?,
         _ => {
             let reason = "pass both `cut` and `from` to resume a backup, or neither to start one";

@@ -43,6 +43,15 @@ impl IssuedTokens {
         }
     }
 
+    /// Returns whether the body of a response has a token.
+    pub(crate) fn are_in(body: &[u8]) -> bool {
+        let mut tokens = IssuedTokens::default();
+        if memmem::find(body, STORED_PARTS[0]).is_some() {
+            tokens.add_document(&String::from_utf8_lossy(body));
+        }
+        !tokens.0.is_empty()
+    }
+
     /// Adds the tokens in JSON or in a form.
     fn add_document(&mut self, text: &str) {
         if !MENTION.is_match(text) {

@@ -84,7 +84,7 @@ pub(in crate::commands) fn run(arguments: &BackupArguments) -> anyhow::Result<()
             let summary = if encoding.1.encrypts() || arguments.since.is_some() {
                 to_file(&client, &path, encoding)?
             } else {
-                resumable::download(&client, &path, arguments)?
+                resumable::download(&client, &path, &encoding.1, arguments)?
             };
             (Some(path.display().to_string()), summary)
         }
@@ -152,7 +152,7 @@ fn copy(
     to: impl Write,
     (contents, recipients): &Encoding,
 ) -> anyhow::Result<Summary> {
-    let from = stream::open(client)?;
+    let from = stream::open(client, recipients)?;
     let mut to = recipients.encrypt(BufWriter::new(to))?;
     let summary = contents.write(from, &mut to)?;
     to.finish()
@@ -189,7 +189,7 @@ fn to_bucket(
         eprintln!("warning: {warning}");
     }
     let upload = || -> anyhow::Result<Summary> {
-        let chunks = futures::stream::try_unfold(stream::open(client)?, |mut from| {
+        let chunks = futures::stream::try_unfold(stream::open(client, &encoding.1)?, |mut from| {
             let read = tokio::task::spawn_blocking(move || {
                 let mut chunk = Vec::new();
                 from.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk)?;

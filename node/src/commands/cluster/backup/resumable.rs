@@ -10,10 +10,10 @@ use api::Problem;
 use cluster_raft::backup::format::Reader;
 use cluster_raft::backup::{FormatError, Record, Summary};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
-use server::object_storage::Tee;
+use server::object_storage::{Recipients, Tee};
 
 use super::partial_file::PartialFile;
-use super::stream::Resumptions;
+use super::stream::{self, Resumptions};
 use crate::arguments::BackupArguments;
 use crate::client::Client;
 use crate::output;
@@ -21,12 +21,13 @@ use crate::output;
 pub(super) fn download(
     client: &Client,
     path: &Path,
+    recipients: &Recipients,
     arguments: &BackupArguments,
 ) -> anyhow::Result<Summary> {
     let part = PartialFile::open(path)?;
     let mut resumptions = Resumptions::default();
     let summary = loop {
-        match receive(client, &part) {
+        match receive(client, &part, recipients) {
             Ok(summary) => break summary,
             Err(DownloadError::Interrupted(why)) => {
                 let point = part.resume_point()?;
@@ -100,6 +101,12 @@ impl PartialFile {
         if std::fs::remove_file(&self.path).is_err() {
             output::line(&format!("`{path}` is incomplete and can be deleted"));
         }
+        if why
+            .downcast_ref::<Problem>()
+            .is_some_and(|it| it.code == "E-backup-key")
+        {
+            return why;
+        }
         why.context(format!(
             "the backup failed; check the log of the node at {}",
             arguments.client.url
@@ -111,7 +118,8 @@ impl PartialFile {
 fn request_remainder(
     client: &Client,
     part: &PartialFile,
-) -> Result<(u64, impl Read + use<>), DownloadError> {
+    recipients: &Recipients,
+) -> Result<(u64, Box<dyn Read>), DownloadError> {
     let broken = |error: anyhow::Error| {
         if error.is::<Problem>() {
             DownloadError::Fatal(error)
@@ -124,7 +132,7 @@ fn request_remainder(
         .map_err(|error| DownloadError::Fatal(error.into()))?;
     if let Some(ResumePoint { cut, bytes }) = resume_point {
         match client.download(&format!("/cluster/backup?cut={cut}&from={bytes}")) {
-            Ok(more) => return Ok((bytes, more)),
+            Ok(more) => return Ok((bytes, Box::new(more))),
             Err(error) if error.is::<Problem>() => {
                 eprintln!(
                     "note: the partial backup cannot be resumed ({error}); starting a new one"
@@ -133,13 +141,17 @@ fn request_remainder(
             Err(error) => return Err(broken(error)),
         }
     }
-    let all = client.download("/cluster/backup").map_err(broken)?;
-    Ok((0, all))
+    let all = stream::start(client, recipients).map_err(broken)?;
+    Ok((0, Box::new(all)))
 }
 
 /// Appends the rest of the backup to the partial file and verifies the whole file.
-fn receive(client: &Client, part: &PartialFile) -> Result<Summary, DownloadError> {
-    let (kept_bytes, more) = request_remainder(client, part)?;
+fn receive(
+    client: &Client,
+    part: &PartialFile,
+    recipients: &Recipients,
+) -> Result<Summary, DownloadError> {
+    let (kept_bytes, more) = request_remainder(client, part, recipients)?;
     let of_disk = |error: io::Error| {
         let path = part.path.display();
         DownloadError::Fatal(anyhow::Error::new(error).context(format!("cannot write `{path}`")))

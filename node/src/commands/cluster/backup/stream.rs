@@ -4,10 +4,10 @@ use std::io::{self, Cursor, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Problem;
+use api::{ClusterView, Problem};
 use cluster_raft::backup::format::Reader;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use server::object_storage::Tee;
+use server::object_storage::{Recipients, Tee};
 
 use crate::client::Client;
 
@@ -39,9 +39,32 @@ impl Resumptions {
     }
 }
 
+/// Starts a backup and returns the body of the response.
+pub(super) fn start(
+    client: &Client,
+    recipients: &Recipients,
+) -> anyhow::Result<impl Read + Send + use<>> {
+    let cluster = client.get::<ClusterView>("/cluster")?;
+    // Nodes of earlier releases reject the parameter.
+    if !recipients.is_undecided() && vm::Semantics::new(cluster.semantics).encrypts_credentials() {
+        return client.download(&format!("{ROUTE}?credentials=true"));
+    }
+    let body = client.download(ROUTE)?;
+    if cluster.holds_credentials {
+        eprintln!(
+            "warning: this backup has the cluster's credentials in plain text; pass --recipient with a public key from \
+             `age-keygen`, or with `none` if you protect the file yourself"
+        );
+    }
+    Ok(body)
+}
+
 /// Starts a backup and returns its bytes.
-pub(super) fn open(client: &Arc<Client>) -> anyhow::Result<impl Read + Send + use<>> {
-    let (mut from, mut start) = (client.download(ROUTE)?, Vec::<u8>::new());
+pub(super) fn open(
+    client: &Arc<Client>,
+    recipients: &Recipients,
+) -> anyhow::Result<impl Read + Send + use<>> {
+    let (mut from, mut start) = (start(client, recipients)?, Vec::<u8>::new());
     let tee = Tee {
         from: &mut from,
         to: &mut start,

@@ -11,7 +11,7 @@ use anyhow::{Context, ensure};
 use file::Credential;
 use nkeys::KeyPair;
 use server::access::{FILE, Rules, text_file, tokens};
-use server::secrets::BUS_KEY;
+use server::secrets::{BUS_KEY, STORAGE_KEY};
 
 use crate::arguments::SecretsCommand;
 use crate::output;
@@ -32,6 +32,7 @@ pub(in crate::commands) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
             );
             keep_out_of_git(directory)?;
             add_nodes(directory)?;
+            add_storage_key(directory)?;
             add_token(directory, admin, &["admin".to_owned()])
         }
         SecretsCommand::Token {
@@ -68,13 +69,13 @@ pub(in crate::commands) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Makes Git ignore the directory. If it already has files, which may be a project's, only the new key is ignored.
+/// Makes Git ignore the directory. If it already has files, which may be a project's, only the new keys are ignored.
 fn keep_out_of_git(directory: &Path) -> anyhow::Result<()> {
     let is_empty = directory.read_dir()?.next().is_none();
     let rule = if is_empty {
         "*\n".to_owned()
     } else {
-        format!("\n/{BUS_KEY}\n")
+        format!("\n/{BUS_KEY}\n/{STORAGE_KEY}\n")
     };
     let path = directory.join(".gitignore");
     let file = File::options().append(true).create(true).open(&path);
@@ -87,6 +88,19 @@ fn add_nodes(directory: &Path) -> anyhow::Result<()> {
     let path = directory.join(BUS_KEY);
     let seed = add_key(directory, "nodes", &["node".to_owned()])?;
     write(&path, &format!("{seed}\n")).with_context(|| format!("cannot write `{}`", path.display()))
+}
+
+/// Creates the key that protects the nodes' files, unless the directory has one, on which nodes may depend.
+fn add_storage_key(directory: &Path) -> anyhow::Result<()> {
+    let path = directory.join(STORAGE_KEY);
+    if path.exists() {
+        return Ok(());
+    }
+    let text = format!(
+        "# Keep this key: nodes may need it to open their data directories.\n{}\n",
+        tokens::new()
+    );
+    write(&path, &text).with_context(|| format!("cannot write `{}`", path.display()))
 }
 
 fn add_token(directory: &Path, name: &str, may: &[String]) -> anyhow::Result<()> {

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use cluster::BuiltIn;
@@ -26,6 +27,10 @@ const BUILT_IN_WAIT_MS: u64 = 300_000;
 /// The maximum number of services to report.
 const SERVICES_MAX: usize = 5;
 const READ_SERVICES_EVERY: Duration = Duration::from_secs(3);
+const UNPROTECTED_KEY: &str = "the key of its files, which hold credentials, is stored beside them; write the output of \
+    `openssl rand -hex 32` to `storage.key` in its secrets directory, and restart it";
+const UNDECIDED_BACKUP: &str = "the last backup from it has credentials in plain text; pass --recipient to `troupe backup`, \
+    with a public key from `age-keygen` or with `none`";
 
 impl SharedState {
     /// Returns the source of this node's problem reports. `state` is its state directory.
@@ -40,6 +45,10 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
     let subscriptions = Arc::clone(&context.subscriptions);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());
     let (backups, has_plain_tokens) = (context.backups.clone(), context.has_plain_tokens);
+    let (data_key, has_undecided_backup) = (
+        Arc::clone(&context.data_key),
+        Arc::clone(&context.has_undecided_backup),
+    );
     let services = Arc::new(ServiceProblems::default());
     Box::new(move || {
         let components = components.upgrade();
@@ -65,6 +74,12 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
         if has_plain_tokens {
             let text = "it accepts tokens from other machines without encryption";
             problems.push(Problem::warning("http", text.to_owned()));
+        }
+        if access.is_some() && data_key.is_unprotected() {
+            problems.push(Problem::warning("secrets", UNPROTECTED_KEY.to_owned()));
+        }
+        if has_undecided_backup.load(Ordering::Relaxed) {
+            problems.push(Problem::warning("backup", UNDECIDED_BACKUP.to_owned()));
         }
         let seconds_left = encryption.as_ref().and_then(|one| one.seconds_left());
         problems.extend(seconds_left.and_then(of_certificate));
