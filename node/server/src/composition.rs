@@ -126,11 +126,7 @@ impl Node {
         groups.set_problem_source(with_refusals(problems, Arc::clone(&egress)));
         follow_cluster(access.as_deref(), &groups);
         check_bus(&*bus)?;
-        let of_turns = config.turn_limits()?.unwrap_or_default();
-        let limits = gateway_limits(config);
-        let (raft, spans, policy) = (groups.clone(), sink.clone(), Arc::clone(&egress));
-        let gateway = Gateway::new(raft, bus, spans, limits, of_turns, engine, policy).into();
-        serve_queries(&gateway);
+        let gateway = start_gateway(config, &groups, bus, sink.clone(), engine, &egress)?;
         let bus_gateway = serve_bus(&gateway).await?;
         let components = Components::new(&gateway);
         served.get_or_init(|| components.clone());
@@ -210,6 +206,23 @@ impl Node {
         self.tasks.iter().for_each(JoinHandle::abort);
         self.server.abort().await;
     }
+}
+
+/// Creates the gateway, and lets it answer the queries of other nodes.
+fn start_gateway(
+    config: &Config,
+    groups: &Groups,
+    bus: Arc<dyn Bus>,
+    spans: Option<Arc<OtlpSink>>,
+    engine: Arc<ProgramCache>,
+    egress: &Arc<EgressPolicy>,
+) -> anyhow::Result<Arc<Gateway>> {
+    let of_turns = config.turn_limits()?.unwrap_or_default();
+    let limits = gateway_limits(config);
+    let (raft, policy) = (groups.clone(), Arc::clone(egress));
+    let gateway = Gateway::new(raft, bus, spans, limits, of_turns, engine, policy).into();
+    serve_queries(&gateway);
+    Ok(gateway)
 }
 
 fn follow_cluster(access: Option<&Access>, groups: &Groups) {

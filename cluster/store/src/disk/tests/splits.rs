@@ -61,7 +61,7 @@ fn the_space_of_removed_ranges_returns_after_a_restart_and_the_others_stay() {
     for settings in [unmerged, DiskSettings::tiny()] {
         let (directory, stores, mut parent) = opened(DiskSettings {
             reclaim_interval: Duration::from_secs(3600),
-            ..settings
+            ..settings.clone()
         });
         fill(&mut *parent);
         let wanted = parent
