@@ -88,6 +88,8 @@ predicates! {
         stores_spans,
         /// An instance stays in any number of groups of unresolved side effects.
         keeps_unresolved_groups,
+        /// The system group records that the cluster's data has a credential, and nodes then encrypt their files.
+        encrypts_credentials,
         /// A client's message is rejected if it could overflow a mailbox, also behind deferred jobs or through a bare name.
         protects_mailboxes,
         /// The messages of a stream go straight to the shards of their instances, which store the position.
