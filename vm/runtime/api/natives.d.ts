@@ -134,6 +134,7 @@ interface Scheduler {
   <State extends object>(operation: "namedState", options: { as: string }, initial?: State): State | undefined;
   /** Copies a value as between workers. Returns `undefined` if it would not stay intact. */
   <Value>(operation: "copy", value: Value): [Value] | undefined;
+  (operation: "copyAsJson", value: unknown): unknown;
 
   /** Returns whether a package has made the text from random digits in this turn. */
   (operation: "isFromPackage", text: string): boolean;

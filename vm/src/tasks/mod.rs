@@ -106,6 +106,16 @@ impl Tasks {
         }
     }
 
+    /// Forgets the unhandled errors of an idle actor, which can quote its messages. Only a running method, or the end of a
+    /// workflow, would report them.
+    pub(crate) fn forget_rejections(&mut self) {
+        if self.kind.has_lasting_fields()
+            && let Some(table) = self.table.as_mut().filter(|it| it.handlers.is_empty())
+        {
+            Arc::make_mut(table).rejected.clear();
+        }
+    }
+
     /// Returns a copy without unreachable nodes.
     pub(crate) fn collected(&self) -> Tasks {
         let mut tasks = self.clone();

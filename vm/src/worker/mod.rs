@@ -137,6 +137,7 @@ impl Worker {
     pub fn collected(&self) -> Worker {
         let mut worker = self.clone();
         if let Some(tasks) = &mut worker.tasks {
+            tasks.forget_rejections();
             **tasks = tasks.collected();
         }
         worker

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::Command;
 use cluster::query::erasure_mark;
 use cluster::record::ErasureMark;
 use cluster::store::StoreProvider;
@@ -17,7 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::backup::Holds;
 use crate::errors::group_name;
-use crate::group::Group;
+use crate::group::{Group, LocalGroup};
 use crate::limits::{WIPE_CHECK, WIPE_PAUSE_FACTOR, WIPE_PAUSE_MAX, WIPE_PAUSE_MIN, WIPE_WAIT_MAX};
 use crate::ports::blocking;
 use crate::ports::disk::Disk;
@@ -27,6 +28,7 @@ use crate::types::{SYSTEM, group_of};
 
 /// The file with the marks of the last complete wipe.
 const FILE: &str = "wiped";
+const SPAN_WAIT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(100);
 
 /// Marks by the group number that their shard would have.
@@ -109,10 +111,8 @@ impl Wiper {
         } = &*self.overview;
         let has_no_spool = || network.discard_stalled_snapshots();
         wait_until(has_no_spool, "it is receiving a snapshot").await?;
-        // Spans have an instance's key and errors, and are stored until they are exported or dropped.
         for local in router.locals() {
-            let is_exported = local.span_backlog.progress();
-            wait_until(is_exported, "its spans wait for the trace collector").await?;
+            self.remove_spans(&local).await?;
         }
         let system = router.system().map(|system| system.group);
         let locals = router.locals().into_iter().map(|local| local.group.clone());
@@ -129,6 +129,25 @@ impl Wiper {
         let (disk, marks) = (Arc::clone(&self.disk), marks.clone());
         let saved = blocking::run(move || record_files::write(&*disk, FILE, &marks)).await;
         saved.flatten().map_err(|error| error.to_string())
+    }
+
+    /// Spans have an instance's key and errors, so an erasure does not wait long for the collector to take the stored ones.
+    async fn remove_spans(&self, local: &LocalGroup) -> Result<(), String> {
+        let (is_exported, last) = (
+            local.span_backlog.progress(),
+            local.span_backlog.last_unit(),
+        );
+        let exported = wait_until(&is_exported, "it cannot remove its stored spans");
+        if timeout(SPAN_WAIT, exported).await.is_err() {
+            tracing::warn!(group = %local.id, "discarding spans that the collector has not taken, to complete an erasure");
+            let discarded = self.overview.router.submit(
+                local.id,
+                vec![Command::SpansExported(last)],
+                SPAN_WAIT,
+            );
+            discarded.await.map_err(|error| error.to_string())?;
+        }
+        wait_until(is_exported, "it cannot remove its stored spans").await
     }
 
     /// Drops all applied entries of a group. A member that does not respond will need a snapshot.

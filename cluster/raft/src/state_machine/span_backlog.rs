@@ -178,6 +178,11 @@ impl SpanBacklog {
         })
     }
 
+    /// Returns the last entry that had spans.
+    pub(crate) fn last_unit(&self) -> u64 {
+        self.0.lock().last
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.lock().batches.is_empty()
     }

@@ -1,7 +1,7 @@
 //! A bounded queue in front of a collector, and the task that exports from it in batches.
 //!
 //! Records are dropped and counted if the queue is full, so recording never blocks. A failed export is retried with a
-//! backoff, while the queue holds the later records.
+//! backoff until it succeeds, while the queue holds the later records.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -27,8 +27,6 @@ const EXPORTS_MAX: usize = 4;
 /// The bounds of the delay between two attempts.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
-/// How long one batch is retried.
-const RETRY_TIME: Duration = Duration::from_secs(60);
 /// The longest pause that a collector can ask for.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// How long a stalled collector may delay the end of the node.
@@ -199,7 +197,6 @@ impl<E: Encoder> Exporter<E> {
 
     /// Returns the number of rejected records, or `None` if the request was not accepted.
     async fn send(&self, request: &E::Request) -> Option<u64> {
-        let deadline = Instant::now() + RETRY_TIME;
         let mut closing = self.closing.clone();
         let mut backoff = BACKOFF_MIN;
         loop {
@@ -223,7 +220,7 @@ impl<E: Encoder> Exporter<E> {
             }
             // Giving up instead of waiting would send the next batch to a collector that has asked for a pause.
             let delay = failure.retry_after?.clamp(jittered(backoff), PAUSE_MAX);
-            if Instant::now() >= deadline || *closing.borrow() {
+            if *closing.borrow() {
                 return None;
             }
             let _ = timeout(delay, closing.changed()).await;

@@ -1,8 +1,5 @@
 // Deep equality and partial matching.
 
-/** The result of a call whose method still waits. A test can ignore it, but not assert on it. */
-export const NO_REPLY = Symbol("the method has not replied yet");
-
 /** A matcher inside an expected value, such as `expect.any(Number)`. */
 export class Asymmetric {
   constructor(describe, matches) {

@@ -2,7 +2,7 @@
 // received value and their difference.
 
 import { diff } from "troupe:diff";
-import { Asymmetric, equals, holds, NO_REPLY } from "troupe:equality";
+import { Asymmetric, equals, holds } from "troupe:equality";
 import { show } from "troupe:format";
 import { refusing } from "troupe:names";
 import { Played, survive } from "troupe:recording";
@@ -134,15 +134,10 @@ expect.stringContaining = text => new Asymmetric(line => `a string with ${line(t
 expect.stringMatching = pattern => new Asymmetric(() => `a string like ${pattern}`, value => typeof value === "string" && pattern.test(value));
 expect.closeTo = (number, digits = 2) => new Asymmetric(() => `about ${number}`, value => Math.abs(value - number) < 10 ** -digits / 2);
 
-function replied(received) {
-  if (received === NO_REPLY) throw new AssertionError("the method had not replied when its call returned; answer its requests first, or check its effects");
-  return received;
-}
-
 function bound(received, negated, how) {
   const matchers = Object.create(KNOWN);
   for (const [name, matcher] of Object.entries(MATCHERS)) {
-    matchers[name] = (...args) => check(name, matcher(replied(received), ...args), negated, how, args);
+    matchers[name] = (...args) => check(name, matcher(received, ...args), negated, how, args);
   }
   return matchers;
 }
@@ -150,7 +145,7 @@ function bound(received, negated, how) {
 function later(received, negated) {
   const matchers = Object.create(KNOWN);
   for (const [name, matcher] of Object.entries(MATCHERS)) {
-    matchers[name] = async (...args) => check(name, matcher(replied(await received), ...args), negated, `.resolves${negated ? ".not" : ""}`, args);
+    matchers[name] = async (...args) => check(name, matcher(await received, ...args), negated, `.resolves${negated ? ".not" : ""}`, args);
   }
   return matchers;
 }

@@ -1,6 +1,5 @@
 // The classes through which tests control workers and mock services. The workers run in Rust (`sandbox::testing`).
 
-import { NO_REPLY } from "troupe:equality";
 import { show } from "troupe:format";
 import { strict } from "troupe:names";
 import { handlerOf, Refusal, Thrown, Work } from "troupe:services";
@@ -67,9 +66,7 @@ export class WorkerUnderTest {
   #call(message, user) {
     const call = native.ask(this.#id, json(message, "a message"), user);
     this.#serve();
-    const answer = native.answerTo(this.#id, call);
-    if (!answer) return Promise.resolve(NO_REPLY);
-    const { value, error } = JSON.parse(answer);
+    const { value, error } = JSON.parse(native.answerTo(this.#id, call) ?? "{}");
     return error === undefined ? Promise.resolve(value) : Promise.reject(errorOf(error));
   }
 

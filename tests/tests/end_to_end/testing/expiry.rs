@@ -104,6 +104,12 @@ fn a_failed_request_outlives_its_sender_only_if_that_is_not_erased() {
         .expect_code(0);
     assert!(problems().contains("Billing") && !problems().contains("erased-code"));
 
+    let backup = clinic.directory.path().join("new.backup");
+    clinic
+        .troupe(&format!("backup --to {}", backup.display()))
+        .expect_code(0);
+    assert!(!String::from_utf8_lossy(&std::fs::read(backup).unwrap()).contains("erased-code"));
+
     clinic.advance("2d");
     let letters = until("the dead letter", TIMEOUT, || {
         let letters = clinic.troupe("dead-letters list -o json").stdout;

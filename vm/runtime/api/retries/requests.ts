@@ -1,7 +1,7 @@
 // Takes each request of the script, and sends it, joins it to an equal one, or asks an operator about it.
 
 import { answered } from "../answers.ts";
-import { copyOf, digestOf, isForToken, quoteRequest, textOf, withText } from "../contents.ts";
+import { copyOf, digestOf, isForToken, quoteRequest, withText } from "../contents.ts";
 import { cancellation } from "../errors.ts";
 import { labelOf } from "../operator.ts";
 import { NO_OPTIONS } from "../options.ts";
@@ -39,7 +39,7 @@ function freezeMessage(outgoing: Outgoing): void {
   if (type === "http" && (message as Message).standard) return;
   outgoing.message = copyOf(message);
   // A service gets the JSON of what cannot be copied.
-  if (type === "service" && outgoing.message === message && textOf(message)) outgoing.message = JSON.parse(textOf(message));
+  if (type === "service" && outgoing.message === message && Object(message) === message) outgoing.message = scheduler("copyAsJson", message);
 }
 
 function addAlone(caller: Task, listener: Listener): Request {

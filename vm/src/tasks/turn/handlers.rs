@@ -447,6 +447,9 @@ impl<'p> Scheduler<'_, 'p> {
             (Err(error), None) => {
                 // The rejection of a promise without a listener reaches the logs, the metrics and tests.
                 let unhandled = self.machine.new_promise()?;
+                if self.machine.state.is_strict {
+                    self.changes.method_failures.push(unhandled);
+                }
                 return Ok(self.machine.settle(unhandled, Err(error))?);
             }
         };

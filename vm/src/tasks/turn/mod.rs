@@ -160,6 +160,8 @@ struct Changes {
     changed_waits: Vec<HeapId>,
     /// The promises that this turn has rejected before they had a listener.
     rejected: Vec<HeapId>,
+    /// Those among them that only report the error of a method without a caller. The run does not keep them.
+    method_failures: Vec<HeapId>,
     /// The number of suspended calls at the start of the table's list that are from earlier turns.
     earlier_calls: usize,
     /// Whether that list has an async generator, if known.
@@ -219,6 +221,7 @@ impl Changes {
             inheritance: None,
             changed_waits: Vec::new(),
             rejected: Vec::new(),
+            method_failures: Vec::new(),
             earlier_calls: table.map_or(0, |table| table.suspended.len()),
             has_generator: None,
             undoing_sagas: table.map_or(0, Table::undoing_sagas),

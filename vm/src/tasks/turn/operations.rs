@@ -90,6 +90,7 @@ operations! { it;
     // Values.
     "isOlder"(first: Option<HeapId>, second: Option<HeapId>) => first.zip(second).is_some_and(|(first, second)| first.index() < second.index());
     "copy"(value: Value) => it.copy_intact(value);
+    "copyAsJson"(value: Value) => it.copy_as_json(value);
     "sizeOf"(value: Value) => it.size_of(value);
     "hash"(first: Value, second: Value, third: Value) => it.hash([first, second, third]);
     "duration"(role: String, value: Value) => it.duration(&role, &value).map(|ms| Value::number(ms as f64));
@@ -215,6 +216,14 @@ impl<'p> Scheduler<'_, 'p> {
             Some(copy) => self.machine.thaw(&copy),
             None => Ok(Value::Undefined),
         }
+    }
+
+    /// Copies a value as a service would get it. Throws if that would lose data.
+    fn copy_as_json(&mut self, value: Value<'p>) -> Completion<'p> {
+        let copy = self
+            .machine
+            .freeze(&value, js::machine::freeze::Purpose::Message)?;
+        self.machine.thaw(&copy)
     }
 
     /// Returns whether a text ends with random digits that this turn has drawn.

@@ -455,7 +455,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 line.push_str(&format!(" ({}:{})", frame.file, frame.line));
             }
             self.changes.notes.push(Note::Unhandled(line));
-            remembered.push(id);
+            if !self.changes.method_failures.contains(&id) {
+                remembered.push(id);
+            }
         }
         remembered.drain(..remembered.len().saturating_sub(REJECTIONS_MAX));
     }

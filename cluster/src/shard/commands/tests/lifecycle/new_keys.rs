@@ -270,7 +270,8 @@ fn expired_rounds_are_removed() {
         bench.advance(101 * DAY_MS);
         for family in [crate::keys::IDEMPOTENCY, crate::keys::IDEMPOTENCY_EXPIRY] {
             let rows = crate::shard::scan_all(bench.shard.store(), family);
-            assert_eq!(rows.unwrap().len(), 1);
+            // The round and the ending of the last run.
+            assert_eq!(rows.unwrap().len(), 2);
         }
     }
 }
