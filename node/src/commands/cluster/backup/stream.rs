@@ -44,11 +44,17 @@ pub(super) fn start(
     client: &Client,
     recipients: &Recipients,
 ) -> anyhow::Result<impl Read + Send + use<>> {
-    let cluster = client.get::<ClusterView>("/cluster")?;
-    // Nodes of earlier releases reject the parameter.
-    if !recipients.is_undecided() && vm::Semantics::new(cluster.semantics).encrypts_credentials() {
-        return client.download(&format!("{ROUTE}?credentials=true"));
+    if !recipients.is_undecided() {
+        // Nodes of earlier releases reject the parameter.
+        let is_bad_request = |problem: &Problem| problem.status == 400;
+        return match client.download(&format!("{ROUTE}?credentials=true")) {
+            Err(error) if error.downcast_ref().is_some_and(is_bad_request) => {
+                client.download(ROUTE)
+            }
+            started => started,
+        };
     }
+    let cluster = client.get::<ClusterView>("/cluster")?;
     let body = client.download(ROUTE)?;
     if cluster.holds_credentials {
         eprintln!(
