@@ -37,7 +37,6 @@ mod step_times;
 pub mod waits;
 
 pub use crate::keys::QueryError;
-pub use crate::shard::expired_status;
 pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
 pub use contacts::{ContactPage, RecipientPage, contacts, recipients};
 pub use dead_letters::{

@@ -18,7 +18,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::backup::Holds;
 use crate::errors::group_name;
-use crate::group::{Group, LocalGroup};
+use crate::group::Group;
+use crate::group::replica::LocalGroup;
 use crate::limits::{WIPE_CHECK, WIPE_PAUSE_FACTOR, WIPE_PAUSE_MAX, WIPE_PAUSE_MIN, WIPE_WAIT_MAX};
 use crate::ports::blocking;
 use crate::ports::disk::Disk;

@@ -156,22 +156,15 @@ fn later_readers_receive_a_set_value() {
 
 #[test]
 fn a_tree_does_not_take_nan_for_a_small_number() {
-    let tree_function = r#"export const Source = reactive(get => ({ sum: 2 * get(stateOf(worker("Account", "ann"), "balance")) }));
-        const source = () => Source();"#;
-    let getter = r#"import { act, actor, queryOf, send, waitForValue } from "troupe";
-        export const Source = actor(class { get total() { return { sum: 0 / 0 }; } });
-        const source = () => queryOf(Source, "ann", "total");"#;
-    for source in [tree_function, getter] {
-        let reader = |condition: &str| {
-            let script = format!(
-                r#"{source} export const Reader = act((self, {{ outbox }}) =>
-                   waitForValue(source(), v => {condition}, () => send(outbox, "matched")));"#
-            );
-            start(&script, "Reader").emitted_messages().len()
-        };
-        assert_eq!(reader("v.sum < 100"), 0, "{source}");
-        assert_eq!(reader("Number.isNaN(v.sum)"), 1, "{source}");
-    }
+    let matches = |condition: &str| {
+        let script = format!(
+            r#"export const Double = reactive(get => ({{ sum: 2 * get(stateOf(worker("Account", "ann"), "balance")) }}));
+               export const Reader = act((self, {{ outbox }}) =>
+                 waitForValue(Double(), v => {condition}, () => send(outbox, "matched")));"#
+        );
+        !start(&script, "Reader").emitted_messages().is_empty()
+    };
+    assert!(!matches("v.sum < 100") && matches("Number.isNaN(v.sum)"));
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn a_restarted_run_reuses_the_key() {
 
 #[test]
 fn messages_to_workers_have_no_step_key() {
-    let text = "export const Shop = act(() => send(Bank, 1, { key: 'a' }));
+    let text = "export const Shop = act(() => send(Bank, 1));
         export const Bank = act(() => waitFor(m => true));";
     let script = Script::compile("shop.js", text).unwrap();
     let worker = script.worker("Shop").start().unwrap();

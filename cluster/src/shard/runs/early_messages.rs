@@ -83,7 +83,7 @@ impl Workers {
         let Some(message) = self.take_early(to, number)? else {
             return Ok(());
         };
-        let reason = match crate::query::expired_status(&*self.routing.records.store, to)? {
+        let reason = match crate::shard::expired_status(&*self.routing.records.store, to)? {
             Some(status) => format!(
                 "{to} has ended as {} and expired, and was not started again within a day after the message",
                 status.as_str()

@@ -2,13 +2,13 @@
 
 use std::collections::VecDeque;
 
+use cluster::keys::ADAPTER_PREFIX;
 use cluster::store::{StateRead, StateStore, StoreError, VALUE_BYTES_MAX, prefix_end};
 use transport::codec;
 
 use super::LedBatch;
-use crate::state_machine::applied::RAFT_KEY_PREFIX;
 
-const PREFIX: [u8; 2] = [RAFT_KEY_PREFIX, b't'];
+const PREFIX: [u8; 2] = [ADAPTER_PREFIX, b't'];
 
 /// Identifies a part of the encoded spans of a log entry.
 #[derive(Clone, Copy, Debug)]

@@ -30,7 +30,7 @@ query!(Started -> Vec<bool>, tags(280, 280), |this, _, reader| {
 pub struct Expired(pub Address);
 
 query!(Expired -> Option<cluster::record::InstanceStatus>, tags(293, 293), |this, _, reader| {
-    query::expired_status(reader, &this.0)
+    cluster::shard::expired_status(reader, &this.0)
 });
 
 /// Queries the waits of a blocked run or concurrency limiter, with the run's mailbox from a position.
