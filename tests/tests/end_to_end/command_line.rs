@@ -322,7 +322,10 @@ fn dead_letters_are_listed_shown_retried_and_discarded() {
     });
     assert!(listed.contains("plums"), "{listed}");
     let recent = ["--to", "Counter", "--since", "1h"];
-    assert_eq!(all("discard", &recent), "3 dead letters discarded");
+    assert_eq!(
+        all("discard", &[&recent[..], &["--yes"]].concat()),
+        "3 dead letters discarded"
+    );
 }
 
 #[test]

@@ -159,7 +159,7 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
     run(&["send", "Counter", &add("c"), "--wait", "turn"]);
     run(&["pause", "Counter/b"]);
     run(&["send", "Counter/b", &add("b")]);
-    run(&["cancel", "Counter/c"]);
+    run(&["cancel", "Counter/c", "--yes"]);
     // `http_allow` is empty, so the worker's HTTP call fails without sending a request.
     let rejected = r#"{ "url": "http://127.0.0.1/" }"#;
     run(&["send", "Asks", rejected, "--wait", "outcome"]);

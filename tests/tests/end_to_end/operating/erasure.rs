@@ -193,7 +193,7 @@ fn subscribers_and_the_receivers_of_a_tree_are_recipients() {
         export const Review = workflow(async id => { await waitForValue(Chart(id), Boolean); });";
     let trees = "
         export const Inbox = act(() => whileLoop(() => waitFor(m => true)), { daemon: true });
-        export const Form = act((self, { config }) => send(worker('Inbox', 'desk'), { text: config.text }));";
+        export const Form = act(() => waitFor(m => true, m => send(worker('Inbox', 'desk'), m)), { key: () => 1 });";
     open_clinic(&cluster);
     cluster.deploy(&[("clinic.js", &[CLINIC, readers].concat())]);
     cluster.deploy(&[("form.js", trees)]);
@@ -205,9 +205,7 @@ fn subscribers_and_the_receivers_of_a_tree_are_recipients() {
             "start", reader, "--key", "1", "--input", "\"ann\"", "--wait", "end",
         ]);
     }
-    run(&[
-        "start", "Form", "--key", "1", "--input", &form, "--wait", "end",
-    ]);
+    run(&["send", "Form", &form, "--wait", "turn"]);
     let recipients = ["Reminder/1", "Review/1", "Inbox/desk"];
     let has_copy = |it: &str| run(&["history", it, "-o", "json"]).stdout.contains(ERASED);
     until("the copies", TIMEOUT, || {
