@@ -202,7 +202,7 @@ fn subscribers_and_the_receivers_of_a_tree_are_recipients() {
     let form = json!({ "text": ERASED }).to_string();
     for reader in ["Reminder", "Review"] {
         run(&[
-            "start", reader, "--key", "1", "--input", "\"ann\"", "--wait", "end",
+            "start", reader, "--key", "1", "--input", "\"ann\"", "--wait", "outcome",
         ]);
     }
     run(&["send", "Form", &form, "--wait", "turn"]);

@@ -66,7 +66,7 @@ pub(in crate::http) async fn list(
     let found = found.await?;
     let last = found.last().filter(|_| found.len() == limit);
     let next = last.map(|((shard, number), _)| format!("{}/{number}", shard.0));
-    let now_ms = context.gateway()?.groups().clock().cluster_ms();
+    let now_ms = context.gateway()?.groups().wall_ms();
     let letters = found
         .iter()
         .map(|((shard, number), letter)| view((*shard, *number), letter, now_ms));
@@ -114,7 +114,7 @@ pub(in crate::http) async fn show(
     path: PathParameters,
 ) -> Result<Json<DeadLetterView>, GatewayError> {
     let (id, letter) = letter(&context, &path).await?;
-    let now_ms = context.gateway()?.groups().clock().cluster_ms();
+    let now_ms = context.gateway()?.groups().wall_ms();
     view(id, &letter, now_ms).map(Json)
 }
 
