@@ -39,6 +39,7 @@ def security(page: Page) -> None:
     until("the origin to be accepted", lambda: close_code(page, "https://app.example.com") == INVALID_TOKEN)
     assert close_code(page, "https://other.example.com") == FOREIGN_ORIGIN
     page.stop_server()
+    page.run_block("secrets/storage.key")
 
     add_to_path(page, tool("nats.sh"))
     bus = next(page.testbed.ports)
