@@ -83,6 +83,18 @@ fn await_wipe(node: &Node) {
     until("the wipe", 3 * TIMEOUT, || {
         node.output().contains("was wiped").then_some(())
     });
+    // The store deletes a replaced table only once its last reader has ended.
+    until("the earlier files to be deleted", TIMEOUT, || {
+        let is_gone = |text: &&str| {
+            with_text(&node.data(), text)
+                .iter()
+                .all(|it| it.contains("/payloads/"))
+        };
+        [PLANTED, DERIVED, EARLIER]
+            .iter()
+            .all(is_gone)
+            .then_some(())
+    });
 }
 
 fn backup(node: &Node, file: &Path, more: &[&str]) -> CommandOutput {

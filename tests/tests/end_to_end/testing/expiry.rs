@@ -51,7 +51,9 @@ impl Clinic {
 #[test]
 fn an_expired_run_differs_from_one_that_was_never_started() {
     let clinic = Clinic::start();
-    clinic.troupe("start Pay --key 1 --wait outcome").expect_code(0);
+    clinic
+        .troupe("start Pay --key 1 --wait outcome")
+        .expect_code(0);
     clinic.advance("8d");
     clinic
         .troupe("get Pay/1")
