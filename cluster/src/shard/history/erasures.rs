@@ -6,39 +6,13 @@ use super::recording::remove_oldest_step;
 use crate::entries::outcome::{Erased, ErasedSteps};
 use crate::keys::{self, erasures};
 use crate::message::{ErasureNotice, Message, Parcel};
-use crate::record::{
-    AddressHash, ErasureMark, ErasureRecord, ErasureScope, InstanceRecord, InstanceStatus,
-    TurnInput,
-};
+use crate::record::{AddressHash, ErasureMark, ErasureRecord, ErasureScope, InstanceStatus};
 use crate::shard::state::queue::Job;
 use crate::shard::state::rounds::Work;
 use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// The maximum number of history steps that one command or job removes.
 const STEPS_PER_PAGE: u64 = 256;
-
-/// Returns the key by which an erasure of a step's sender finds the step. A sender's own history names those that reply
-/// to it, but not its subscribers, and not always the receivers of one-way messages.
-pub(super) fn delivery_key(
-    record: &InstanceRecord,
-    step: u64,
-    input: &TurnInput,
-) -> Option<Vec<u8>> {
-    let (TurnInput::SourceUpdate { from, .. }
-    | TurnInput::Message {
-        from, call: None, ..
-    }) = input
-    else {
-        return None;
-    };
-    // An address without a key is that of a service.
-    let sender = (from.as_ref()).filter(|it| it.key().is_some() && **it != record.address)?;
-    Some(erasures::delivery(
-        AddressHash::of(sender),
-        record.slot,
-        step,
-    ))
-}
 
 impl Records {
     /// Makes the nodes of this shard wipe the deleted data from their files.

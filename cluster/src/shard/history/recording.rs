@@ -14,10 +14,9 @@ use crate::limits::{INPUT_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::message::{Body, Message};
 use crate::record::Meta;
 use crate::record::{
-    DeadLetter, Failure, HistoryRecord, InstanceRecord, MessageFate, MessageRecord, OutputRecord,
-    ReplyRecord, StepDetails, StoredMessage, TurnInput, TurnOutcome,
+    AddressHash, DeadLetter, Failure, HistoryRecord, InstanceRecord, MessageFate, MessageRecord,
+    OutputRecord, ReplyRecord, StepDetails, StoredMessage, TurnInput, TurnOutcome,
 };
-use crate::shard::history::erasures::delivery_key;
 use crate::shard::history::frames::remove_frame;
 use crate::shard::runs::stored_input::restore_input;
 use crate::shard::state::cache::Instance;
@@ -395,6 +394,25 @@ impl Records {
         }
         Ok(())
     }
+}
+
+/// Returns the key by which an erasure of a step's sender finds the step. A sender's own history names those that reply
+/// to it, but not its subscribers, and not always the receivers of one-way messages.
+fn delivery_key(record: &InstanceRecord, step: u64, input: &TurnInput) -> Option<Vec<u8>> {
+    let (TurnInput::SourceUpdate { from, .. }
+    | TurnInput::Message {
+        from, call: None, ..
+    }) = input
+    else {
+        return None;
+    };
+    // An address without a key is that of a service.
+    let sender = (from.as_ref()).filter(|it| it.key().is_some() && **it != record.address)?;
+    Some(keys::erasures::delivery(
+        AddressHash::of(sender),
+        record.slot,
+        step,
+    ))
 }
 
 /// Cuts the notes of a step to about half of the megabyte that [`INPUT_BYTES_MAX`] leaves for them and for the facts.
