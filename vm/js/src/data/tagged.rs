@@ -263,7 +263,7 @@ impl Data {
     }
 }
 
-/// What becomes of the numbers and dates that JSON replaces with `null`.
+/// The handling of the numbers and dates that JSON replaces with `null`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Losses {
     Replace,
