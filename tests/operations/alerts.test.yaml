@@ -178,6 +178,9 @@ tests:
       - { series: 'troupe_spans_dropped_total{troupe_cluster="b", instance="1"}', values: 7x4 }
     promql_expr_test:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeTelemetryDropped", alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeTelemetryDropped", alertstate="firing"})
         eval_time: 4m
         exp_samples:
           - { labels: '{troupe_cluster="a", instance="1", severity="warning"}', value: 1 }

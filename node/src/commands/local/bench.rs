@@ -7,7 +7,7 @@ use crate::output;
 
 pub(in crate::commands) fn run(arguments: &BenchArguments) -> anyhow::Result<()> {
     let output = Output {
-        line: output::line,
+        line: output::lines,
         table: |heading, rows| output::table(heading, rows),
     };
     crate::commands::runtime()?.block_on(async {
