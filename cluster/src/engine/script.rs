@@ -363,6 +363,7 @@ impl Run for ScriptRun {
             labels: computed.labels,
             error,
             numeric_strings: computed.numeric_strings,
+            numbers: computed.numbers,
         })
     }
 

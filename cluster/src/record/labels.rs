@@ -16,6 +16,9 @@ pub struct LabelsRecord {
     /// Before semantics version 8, such a label counted as a number.
     #[serde(skip)]
     pub numeric_strings: BTreeSet<String>,
+    /// The names of the labels that are known to be numbers. Only the store has them, from semantics version 8.
+    #[serde(skip)]
+    pub numbers: BTreeSet<String>,
 }
 
 impl LabelsRecord {

@@ -41,9 +41,17 @@ impl HttpClient for WatchedClient {
         options: ReadOptions,
     ) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
         Box::pin(async move {
+            // A new leader has not seen the response that delivered a token.
+            let mut sent = IssuedTokens::default();
+            for (name, value) in &request.headers {
+                sent.add_header(name, value);
+            }
+            sent.remember();
             let (response, rest) = self.client.open(request, options).await?;
+            let issued = IssuedTokens::in_response(&response.body);
+            issued.remember();
             let sightings = &self.egress.sightings;
-            if sightings.is_watching() && IssuedTokens::are_in(&response.body) {
+            if sightings.is_watching() && !issued.is_empty() {
                 sightings.report();
             }
             sightings.recorded().await;

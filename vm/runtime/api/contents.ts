@@ -1,5 +1,6 @@
 // Describes the contents of a request.
 
+import { misuse } from "./errors.ts";
 import type { CallOptions, Message, Outgoing } from "./records.ts";
 import { scheduler } from "./tasks.ts";
 
@@ -7,6 +8,8 @@ import { scheduler } from "./tasks.ts";
 const TEXT_END = 8192;
 export const QUOTE_MAX = 200;
 
+const RANDOM_KEY =
+  "is random, so a run that is restored from a backup would send another; remove it, because Troupe adds a stable key, or derive it from an id of your own";
 const READS = ["GET", "HEAD", "OPTIONS"];
 /** The headers that date or sign an attempt, and so can expire. */
 const EXPIRING_HEADER = /(^|-)(timestamp|nonce|signature(-\w+)?)$|^((x|x-amz|x-ms|x-goog)-)?date$|^dpop$/i;
@@ -127,9 +130,11 @@ export function describeHttp(
   const headers = (message.headers ?? {}) as Message;
   const keyHeader = Object.keys(headers).find(isKeyHeader);
   const key = keyHeader === undefined ? "" : String(headers[keyHeader]);
-  const isFromLibrary = key !== "" && (scheduler("isFromPackage", key) || isKnownKey(key));
-  const libraryKey = isFromLibrary ? key : undefined;
-  const outgoing: Outgoing = { type: "http", kind, text: "", isRead: READS.includes(method), message, options, keyHeader, libraryKey, send };
+  const isRead = READS.includes(method);
+  const drawer = key === "" ? undefined : isKnownKey(key) ? "package" : scheduler("drawerOf", key);
+  if (drawer === "script" && !isRead) misuse("W0045", `the header \`${keyHeader}\` ${RANDOM_KEY}`);
+  const libraryKey = drawer === "package" ? key : undefined;
+  const outgoing: Outgoing = { type: "http", kind, text: "", isRead, message, options, keyHeader, libraryKey, send };
   // The script cannot change the message of `fetch`, but may change one of its own.
   return message.standard ? outgoing : withText(outgoing);
 }

@@ -136,8 +136,8 @@ interface Scheduler {
   <Value>(operation: "copy", value: Value): [Value] | undefined;
   (operation: "copyAsJson", value: unknown): unknown;
 
-  /** Returns whether a package has made the text from random digits in this turn. */
-  (operation: "isFromPackage", text: string): boolean;
+  /** Returns who has made the text from random digits of this turn, or from a recent UUID. */
+  (operation: "drawerOf", text: string): "package" | "script" | undefined;
 }
 
 interface Natives {
@@ -161,7 +161,7 @@ interface Runtime {
   replyWithdrawn: unknown;
   /** The VM writes to these records. */
   marks: object;
-  outside: { hasDrawn: boolean };
+  outside: { hasDrawn: boolean; uuids: string };
   stopFinishing: unknown;
   /** While this is true, the scheduler does not end a run whose `run` has ended. */
   isFinishing?: boolean;

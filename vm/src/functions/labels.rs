@@ -22,6 +22,8 @@ pub struct ComputedLabels {
     pub labels: Labels,
     /// The names of those that are strings, although they read like numbers.
     pub numeric_strings: BTreeSet<String>,
+    /// The names of those that are numbers.
+    pub numbers: BTreeSet<String>,
     /// The first error.
     pub error: Option<ScriptError>,
 }
@@ -44,7 +46,8 @@ const LABEL_BYTES_MAX: usize = 256;
 /// Reads the result of a `labels` function.
 pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> ComputedLabels {
     let bad = |message: String| ScriptError::new(codes::BAD_LABELS, message);
-    let (mut labels, mut numeric_strings) = (Labels::new(), BTreeSet::new());
+    let mut labels = Labels::new();
+    let (mut numeric_strings, mut numbers) = (BTreeSet::new(), BTreeSet::new());
     let Data::Object(object) = result else {
         let got = describe(result);
         let message = revised!(
@@ -79,8 +82,13 @@ pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> ComputedLabels {
                 "invalid label `{name}`; its name must not be empty, and its name and value can each have at most {LABEL_BYTES_MAX} bytes"
             ));
         } else if labels.len() < LABELS_MAX || labels.contains_key(&name.to_string()) {
-            if is_string && semantics.keeps_label_types() && value.parse::<f64>().is_ok() {
-                numeric_strings.insert(name.to_string());
+            if semantics.keeps_label_types() && value.parse::<f64>().is_ok() {
+                let names = if is_string {
+                    &mut numeric_strings
+                } else {
+                    &mut numbers
+                };
+                names.insert(name.to_string());
             }
             labels.insert(name.to_string(), value);
         } else {
@@ -100,6 +108,7 @@ pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> ComputedLabels {
     ComputedLabels {
         labels,
         numeric_strings,
+        numbers,
         error: problem.map(bad),
     }
 }

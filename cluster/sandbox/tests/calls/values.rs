@@ -64,11 +64,11 @@ fn outcome(call: &str) -> World {
 
 #[test]
 fn other_receivers_get_json() {
-    let value = "{ at: new Date(0), no: undefined, list: [undefined, NaN, -0, new Money()], own: { toJSON: () => 1 } }";
+    let value = "{ at: new Date(0), no: undefined, list: [undefined, -0, new Money()], own: { toJSON: () => 1 } }";
     let world = outcome(&format!("call('Bank', {value})"));
     assert_eq!(
         world.requests()[0].body.data().unwrap().to_json(),
-        r#"{"at":"1970-01-01T00:00:00.000Z","list":[null,null,0,{"cents":1}],"own":1}"#
+        r#"{"at":"1970-01-01T00:00:00.000Z","list":[null,0,{"cents":1}],"own":1}"#
     );
     let world = outcome(&format!("call('Tree', {value})"));
     assert_eq!(world.result(), r#""string""#);
@@ -89,6 +89,7 @@ fn a_value_that_would_change_is_refused_with_its_path() {
             "call('Bank', (o => o.a = o)({}))",
             "`a` is a circular reference",
         ),
+        ("call('Bank', { a: [NaN] })", "`a[0]` is NaN"),
         ("call('Tree', { a: new Set() })", "`a` is a Set"),
         (
             "call('Bank', { a: new Uint8Array(1) })",

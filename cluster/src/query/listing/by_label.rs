@@ -134,10 +134,7 @@ impl LabelSearch {
             return Ok(None);
         };
         let labels = labels_of_slot(reader, record.slot)?;
-        let matches = self
-            .conditions
-            .iter()
-            .all(|it| it.is_met_by(&labels.labels))
+        let matches = self.conditions.iter().all(|it| it.is_met_by(&labels))
             && self.filter.matches(&view(record))
             && (self.wait_state.is_none() || waits::state(reader, address)? == self.wait_state);
         Ok(label_position(&labels, &self.label, address).filter(|_| matches))

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ranges::end_of;
 use crate::keys::index::{NUMBER_VALUE, TEXT_VALUE, label_number, number_value, text_value};
+use crate::record::LabelsRecord;
 
 /// The encoded values `from ≤ value < until`.
 pub(super) type Interval = (Vec<u8>, Vec<u8>);
@@ -24,7 +25,7 @@ pub enum Test {
     AnyOf(Vec<String>),
     /// It is a number that compares so with the number that has these bits.
     Number(Comparison, u64),
-    /// Its text compares so with this one, by code points.
+    /// Its text compares so with this one, by code points. A number is compared with the number in this text.
     Text(Comparison, String),
 }
 
@@ -63,13 +64,19 @@ impl Comparison {
 }
 
 impl Condition {
-    pub(super) fn is_met_by(&self, labels: &vm::Labels) -> bool {
-        labels
+    pub(super) fn is_met_by(&self, record: &LabelsRecord) -> bool {
+        record
+            .labels
             .get(&self.label)
             .is_some_and(|value| match &self.test {
                 Test::AnyOf(values) => values.contains(value),
                 Test::Number(comparison, bits) => label_number(value)
                     .is_some_and(|it| comparison.holds(&it, &f64::from_bits(*bits))),
+                // A bound from a form or a URL is text, but 1000 is still more than "500".
+                Test::Text(comparison, bound) if record.numbers.contains(&self.label) => {
+                    let numbers = value.parse::<f64>().ok().zip(bound.parse().ok());
+                    numbers.is_some_and(|(value, bound)| comparison.holds(&value, &bound))
+                }
                 Test::Text(comparison, bound) => comparison.holds(value, bound),
             })
     }
@@ -92,7 +99,7 @@ impl Condition {
                 comparison.interval(NUMBER_VALUE, number_value(f64::from_bits(*bits))),
                 (vec![TEXT_VALUE, b'-'], vec![TEXT_VALUE, b'9' + 1]),
             ],
-            // Before semantics version 8, a string of digits was indexed among the numbers.
+            // Any number can match, and before semantics version 8, a string of digits was indexed among them.
             Test::Text(comparison, bound) => vec![
                 (vec![NUMBER_VALUE], vec![TEXT_VALUE]),
                 comparison.interval(TEXT_VALUE, text_value(bound)),

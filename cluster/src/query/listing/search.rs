@@ -190,7 +190,7 @@ impl<'a> Searcher<'a> {
         if !filter.conditions.is_empty() {
             self.found.work += 2 * READ_WORK;
             let labels = match summary(self.reader, address)? {
-                Some(record) => labels_of_slot(self.reader, record.slot)?.labels,
+                Some(record) => labels_of_slot(self.reader, record.slot)?,
                 None => return Ok(false),
             };
             if !filter.conditions.iter().all(|it| it.is_met_by(&labels)) {

@@ -12,7 +12,7 @@ use crate::message::ProgramId;
 use crate::message::{Body, Message, Parcel, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, MessageFate};
 use crate::shard::turns::deliver::{argument_of, is_generated};
-use crate::shard::{Routing, ShardError, StartedBy, Workers};
+use crate::shard::{Routing, ShardError, StartedBy, Workers, expired_status};
 
 /// How a start relates to the run that its key already has.
 pub(in crate::shard) enum Repeat {
@@ -118,18 +118,19 @@ impl Workers {
                 .routing
                 .reply_for_workflow(&message, error.unwrap_or_else(|| exit::reply(None)));
         }
+        let is_for_result = argument_of(&message, reserved::RESULT).is_some();
         let mut ended = None;
         if let Some((handle, instance)) = self.take(&message.to)? {
             ended = Some(&instance.record)
                 .filter(|it| !was_refused(it))
                 .map(|it| (it.status, outcome_of(it)));
-            if argument_of(&message, reserved::RESULT).is_some() {
+            if is_for_result {
                 self.routing.records.prevent_revival(&instance.record);
             }
             self.cache.put(handle, instance);
         }
         let (code, reason) = match ended {
-            Some((_, outcome)) if argument_of(&message, reserved::RESULT).is_some() => {
+            Some((_, outcome)) if is_for_result => {
                 return self.routing.reply_for_workflow(&message, outcome);
             }
             Some((status, _)) => (
@@ -140,6 +141,15 @@ impl Workers {
                 codes::NOT_STARTED,
                 "a message does not start a workflow; start it, and address its key".to_owned(),
             ),
+            None if is_for_result
+                && let Some(status) =
+                    expired_status(&*self.routing.records.store, &message.to)? =>
+            {
+                let (to, status) = (&message.to, status.as_str());
+                let reason =
+                    format!("the workflow {to} has ended as {status}, and its result has expired");
+                (codes::ENDED, reason)
+            }
             None => {
                 self.hold_early(message);
                 return Ok(());

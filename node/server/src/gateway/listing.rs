@@ -70,8 +70,8 @@ impl Gateway {
         filter: &api::InstanceFilter,
         cursor: Option<&str>,
     ) -> Result<(Vec<cluster::query::InstanceView>, Option<String>), GatewayError> {
-        let problem = filter.problem.as_deref();
-        let filter = self.parse_filter(namespace, filter)?;
+        let (given, problem) = (filter, filter.problem.as_deref());
+        let filter = self.parse_filter(namespace, given)?;
         let (rows, next) = if problem.is_some() {
             let list = self
                 .list_by_time(&filter, problem, Order::Oldest, cursor, PAGE_ROWS_MAX)
@@ -81,8 +81,10 @@ impl Gateway {
             self.list_by_address(&filter, cursor, PAGE_ROWS_MAX, 0)
                 .await?
         };
-        if cursor.is_none() && rows.is_empty() && next.is_none() {
-            self.check_label_names(&filter, None).await?;
+        if cursor.is_none() && rows.is_empty() && !filter.labels.is_empty() {
+            // This page may cover only one shard, whereas a list covers all, and so finds a mistake in the labels.
+            self.list_instances(namespace, (given, ListOrder::default()), None, 1)
+                .await?;
         }
         Ok((rows.into_iter().map(|row| row.view).collect(), next))
     }
@@ -112,6 +114,7 @@ impl Gateway {
         let list = self.page(&filter, problem, wanted, cursor, limit).await?;
         if cursor.is_none() && list.rows.is_empty() && list.next.is_none() {
             self.check_label_names(&filter, wanted.sort).await?;
+            self.check_label_values(&filter).await?;
         }
         Ok(list)
     }

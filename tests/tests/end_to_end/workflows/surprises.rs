@@ -86,6 +86,13 @@ fn a_label_is_sorted_by_its_type_and_found_by_its_text() {
         shop.call(&format!("Shop/{code} move {code}"));
     }
     assert_eq!(listed("--sort code"), ["9000", "10115", "01067"]);
+    assert_eq!(listed(r#"--labels {"code":{"gte":"9500"}}"#), ["10115"]);
+    shop.troupe("list Shop --where code=9000.0")
+        .expect_code(1)
+        .reports(&["did you mean `code=9000`"]);
+    shop.troupe("batch pause --where cod=9000 --yes")
+        .expect_code(1)
+        .reports(&["did you mean `code`"]);
 }
 
 #[test]

@@ -13,6 +13,7 @@ use vm::source::{Source, Span};
 
 use super::files::{Declarations, FileError, Files, Required, Variables};
 use super::hosts::{self, Hosts};
+use super::unique_keys::UniqueKeys;
 use super::{Rejected, path, retired_fields};
 
 /// The file name of the manifest.
@@ -255,7 +256,8 @@ fn parse(name: &str, text: &str) -> Result<Manifest, Box<Rejected>> {
     let mut json = text.to_owned();
     json_strip_comments::strip(&mut json)
         .map_err(|error| rejected(name, text, 0, format!("invalid manifest: {error}")))?;
-    serde_json::from_str(&json).map_err(|error| {
+    let manifest = serde_json::from_str(&json).and_then(|UniqueKeys| serde_json::from_str(&json));
+    manifest.map_err(|error| {
         let before = text
             .split_inclusive('\n')
             .take(error.line().saturating_sub(1));

@@ -2,10 +2,10 @@
 
 import type { Attempt } from "../answers.ts";
 import { rememberCalledBug } from "../errors.ts";
-import { headersOf } from "../contents.ts";
+import { fullText, headersOf } from "../contents.ts";
 import { isRevived, resumes } from "../operator.ts";
 import { inherited } from "../options.ts";
-import type { Message } from "../records.ts";
+import type { Message, Outgoing } from "../records.ts";
 import { saveWrite } from "../results.ts";
 import { isInThisTurn, scheduler, scopeOfWrites } from "../tasks.ts";
 import { deliverReport } from "./chunks.ts";
@@ -19,6 +19,13 @@ import { beginAttempt, endAttempt, recall, reopen } from "./states.ts";
 const ONE_ATTEMPT = { attempts: 1 };
 const TIMED_OUT = { type: "error", message: "the response has timed out", passing: true };
 
+/** Returns whether a signature or the contents refer to a key, which must then stay as it is. */
+function isReferenced(outgoing: Outgoing, keyHeader: string, key: string): boolean {
+  const signs = (value: unknown): boolean => String(value).toLowerCase().includes(keyHeader.toLowerCase());
+  const headers = headersOf(outgoing)!;
+  return Object.values(headers).some(signs) || Object.keys(headers).some(name => /signature/i.test(name)) || fullText(outgoing).includes(key);
+}
+
 /** Gives every attempt the same idempotency key, until an undo, a refusal or an operator renews it. */
 function withKey(request: Request, keyHeader: string): unknown {
   const { message, libraryKey } = request.outgoing!;
@@ -26,6 +33,8 @@ function withKey(request: Request, keyHeader: string): unknown {
   if (libraryKey !== undefined && keyHeader.toLowerCase() === "idempotency-key") {
     // Unlike a package's random key, the one that the node adds is the same after a restore.
     delete headers[keyHeader];
+  } else if (libraryKey !== undefined && !isReferenced(request.outgoing!, keyHeader, libraryKey)) {
+    headers[keyHeader] = scheduler("keyText", request.key).replace(/(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
   } else {
     const generation = libraryKey === undefined && inherited(request.step, it => it.generation || undefined);
     request.firstKey ??= generation ? `${headers[keyHeader]}-r${generation}` : headers[keyHeader];

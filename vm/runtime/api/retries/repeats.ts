@@ -66,8 +66,8 @@ let timerWins = 0;
 
 runtime.hasTimerWon = false;
 
-/** The VM sets this when code outside steps reads the time or a random value. */
-const outside = (runtime.outside = { hasDrawn: false });
+/** The VM sets `hasDrawn` when code outside steps reads the time or a random value, and keeps the latest UUIDs here. */
+const outside = (runtime.outside = { hasDrawn: false, uuids: "" });
 
 /** A write with a time or a random value equals no other, so its step's name and its route stand in for its contents. */
 function hashOfPlace({ name }: Step, kind: string): number {

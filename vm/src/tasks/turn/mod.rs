@@ -9,6 +9,7 @@ mod cancellation;
 mod causes;
 mod changes;
 mod continuations;
+mod drawers;
 mod errors;
 mod handler_ends;
 mod handlers;

@@ -57,7 +57,7 @@ operations! { it;
     "isInOwnCode"() => it.is_in_own_code();
     "hasOwnWaitSince"(marker: Option<HeapId>, scope: Option<HeapId>) => it.has_own_wait_since(marker, scope);
     "keyText"(key: Value) => it.key_text(&key);
-    "isFromPackage"(text: String) => it.is_drawn(&text, true);
+    "drawerOf"(text: String) => it.drawer_of(&text).map_or(Value::Undefined, |drawer| it.machine.text(drawer.name()));
     "report"(kind: Value, at: Value, detail: Value, key: Value) => it.report_from_runtime([kind, at, detail, key]);
     "resolveReport"(key: Value) => it.resolve_step(it.key_named(&key), true);
     "noteUndeclaredHost"(host: String, warning: String) => it.changes.notes.extend([Note::UndeclaredHost(host), Note::Console(warning)]);
@@ -100,6 +100,7 @@ operations! { it;
 
     // Only stored programs have these.
     "keepChanges"() => it.changes.methods.keeps_changes = true;
+    "isFromPackage"(text: String) => it.draw_in(&text).is_some_and(|draw| draw.package.is_some());
     "isNew"(word: String) => it.is_new(&word);
 }
 
@@ -220,26 +221,18 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Copies a value as a service would get it. Throws if that would lose data.
     fn copy_as_json(&mut self, value: Value<'p>) -> Completion<'p> {
-        let copy = self
-            .machine
-            .freeze(&value, js::machine::freeze::Purpose::Message)?;
-        self.machine.thaw(&copy)
-    }
-
-    /// Returns whether a text ends with random digits that this turn has drawn.
-    fn is_drawn(&mut self, text: &str, is_by_package: bool) -> bool {
-        let Some(draws) = self.changes.draws.as_mut() else {
-            return false;
-        };
-        self.machine.scan(draws.count());
-        let words = text.rsplit(|character: char| !character.is_ascii_alphanumeric());
-        let draw = words.take(8).find_map(|word| draws.find(word));
-        draw.is_some_and(|draw| !is_by_package || draw.package.is_some())
+        let copy = self.machine.freeze_tagged(&value)?;
+        match copy.refusal(false).or_else(|| copy.loss()) {
+            Some(refusal) => Err(self
+                .machine
+                .coded_error(js::codes::NOT_A_MESSAGE, refusal.to_string())),
+            None => self.machine.thaw(&copy.to_plain()),
+        }
     }
 
     /// Returns whether this turn has produced a word: no stored string and no source file has it.
     fn is_new(&mut self, word: &str) -> Completion<'p> {
-        if self.is_drawn(word, false) {
+        if self.draw_in(word).is_some() {
             return Ok(true.into());
         }
         let mut is_known = false;

@@ -48,6 +48,14 @@ impl Draws {
         self.all.len()
     }
 
+    /// Returns the end of each UUID, and the package that drew it.
+    pub(super) fn uuid_tails(&self) -> impl Iterator<Item = (u64, Option<u64>)> {
+        self.uuids.iter().map(|(tail, _)| {
+            let draw = self.all.iter().find(|draw| draw.bits & UUID_TAIL == *tail);
+            (*tail, draw.and_then(|draw| draw.package))
+        })
+    }
+
     /// Forgets a UUID that has only served as a library's idempotency key. Their number depends on retries and polls.
     pub(super) fn forget_uuid(&mut self, draw: Draw) {
         self.uuids
@@ -79,6 +87,12 @@ impl Draws {
             })
         })
     }
+}
+
+/// Returns the last words of a text, in which a random id can be, from the end.
+pub(super) fn last_words(text: &str) -> impl Iterator<Item = &str> {
+    text.rsplit(|character: char| !character.is_ascii_alphanumeric())
+        .take(8)
 }
 
 /// Returns the hash of the name of the package that contains a call site.
@@ -173,6 +187,13 @@ impl Changes {
 }
 
 impl Scheduler<'_, '_> {
+    /// Returns the draw of this turn whose digits end a text.
+    pub(super) fn draw_in(&mut self, text: &str) -> Option<Draw> {
+        let draws = self.changes.draws.as_mut()?;
+        self.machine.scan(draws.count());
+        last_words(text).find_map(|word| draws.find(word))
+    }
+
     /// Remembers the UUIDs of this turn, because a restored run generates other ones and must still derive its old keys.
     pub(super) fn store_uuids(&mut self) {
         let Some(draws) = self.changes.draws.take() else {

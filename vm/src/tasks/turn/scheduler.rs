@@ -325,6 +325,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         if !self.changes.table.suspended.is_empty() {
             self.prune_suspended();
         }
+        self.remember_uuids();
         // Most turns of a class leave nothing behind.
         if !self.changes.table.is_empty() {
             self.finish_ledger(*end != End::Waiting);

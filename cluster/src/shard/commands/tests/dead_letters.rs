@@ -94,6 +94,23 @@ fn with_waiter() -> Bench {
 }
 
 #[test]
+fn a_wait_for_an_expired_result_fails_at_once() {
+    let mut bench = with_waiter();
+    receipt(bench.start_with("Echo/a", None));
+    for _ in 0..9 {
+        bench.advance(24 * 60 * 60 * 1000);
+        bench.one(Command::Continue);
+    }
+    assert!(bench.view("Echo/a").is_none());
+    receipt(bench.start_with("Waiter/b", None));
+    let error = bench.view("Waiter/b").unwrap().error.unwrap();
+    assert!(
+        error.message.contains("its result has expired"),
+        "{error:?}"
+    );
+}
+
+#[test]
 fn the_dead_letter_of_a_forwarded_start_keeps_its_input() {
     let mut bench = with_waiter();
     let set_quota = |instances| {

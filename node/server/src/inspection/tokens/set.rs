@@ -43,13 +43,17 @@ impl IssuedTokens {
         }
     }
 
-    /// Returns whether the body of a response has a token.
-    pub(crate) fn are_in(body: &[u8]) -> bool {
+    /// Returns the tokens in the body of a response.
+    pub(crate) fn in_response(body: &[u8]) -> IssuedTokens {
         let mut tokens = IssuedTokens::default();
         if memmem::find(body, STORED_PARTS[0]).is_some() {
             tokens.add_document(&String::from_utf8_lossy(body));
         }
-        !tokens.0.is_empty()
+        tokens
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// Adds the tokens in JSON or in a form.
@@ -89,12 +93,16 @@ impl IssuedTokens {
     pub(crate) fn add_request(&mut self, json: &str) {
         let request: Value = serde_json::from_str(json).unwrap_or_default();
         for (name, value) in request["headers"].as_object().into_iter().flatten() {
-            if name.eq_ignore_ascii_case("authorization")
-                && let Some((scheme, token)) = value.as_str().and_then(|it| it.split_once(' '))
-                && scheme.eq_ignore_ascii_case("bearer")
-            {
-                self.add(token);
-            }
+            self.add_header(name, value.as_str().unwrap_or_default());
+        }
+    }
+
+    pub(crate) fn add_header(&mut self, name: &str, value: &str) {
+        if name.eq_ignore_ascii_case("authorization")
+            && let Some((scheme, token)) = value.split_once(' ')
+            && scheme.eq_ignore_ascii_case("bearer")
+        {
+            self.add(token);
         }
     }
 
