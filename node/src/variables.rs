@@ -190,6 +190,27 @@ impl Variables {
         }
     }
 
+    /// Fails if a script reads a variable that was given, but ignored. It would silently run as if that were unset.
+    pub(crate) fn refuse_ignored(&self, texts: &BTreeMap<String, String>) -> anyhow::Result<()> {
+        let decisions = self.decisions.borrow();
+        let ignored = decisions
+            .iter()
+            .filter(|(_, kind)| matches!(kind, Kind::Ignored | Kind::Unclosed));
+        for (name, _) in ignored {
+            let own = texts.iter().filter(|(path, text)| {
+                !path.contains("node_modules/") && text.contains(name.as_str())
+            });
+            for (path, text) in own {
+                anyhow::ensure!(
+                    !compiler::variables_read_by(&vm::Source::new(path, text)).contains(name),
+                    "nothing was deployed, because {path} reads `process.env.{name}`, whose value would be ignored; declare it \
+                     under `variables` in troupe.project.json"
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Describes what has become of each variable, with warnings about doubtful ones.
     fn notes(&self) -> Vec<String> {
         let decisions = self.decisions.borrow();

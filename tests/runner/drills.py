@@ -50,6 +50,7 @@ DRILLS = {
         "python3 -u tests/bench/instructions.py {troupe} --check",
     ),
     "deploys": Drill("The storage and the delay that deploys cause", script("deploys")),
+    "edits": Drill("Harmful and harmless edits against stored state", "node tests/operations/edits/run.mjs {troupe}"),
     "sequences": Drill(
         "Generated commits and rollbacks, checked against a ledger",
         "python3 -u tests/sequences/sequences.py --troupe {troupe}",

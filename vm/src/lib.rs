@@ -30,7 +30,8 @@ pub mod waiting;
 pub mod worker;
 
 pub use js::{
-    bytecode, codes, data, error, heap, image, limits, machine, regex, semantics, source, text,
+    bytecode, codes, data, error, heap, image, limits, machine, observation, regex, semantics,
+    source, text,
 };
 
 /// The JavaScript built-ins of both object models.

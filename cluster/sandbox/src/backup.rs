@@ -1,7 +1,11 @@
 //! Backups and restores in the sandbox, and the client requests that are sent again after a restore.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use cluster::command::{Command, GatewayHeader, Idempotency, SendRequest, StartRequest};
+use cluster::engine::Engine;
+use cluster::engine::script::ScriptEngine;
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::store::{GroupId, StoreProvider};
 use cluster::{Body, Shard, ShardError};
@@ -25,17 +29,36 @@ impl<O: ExternalServices> Sandbox<O> {
         })
     }
 
-    /// Returns to a backup. As in a restored cluster, the clock does not go back, and new runs and client messages get
-    /// other ids and random values than those that were lost.
-    pub fn restore(&mut self, backup: &Backup) -> Result<(), SandboxError> {
+    fn open(&mut self, backup: &Backup, engine: Arc<dyn Engine>) -> Result<(), SandboxError> {
         let store = MemoryStores::new(FlushMode::EveryUnits(1)).open(GroupId(1));
         let mut store = store.map_err(ShardError::from)?;
         for (key, value) in &backup.records {
             store.put(key, value.clone());
         }
         store.commit(self.index).map_err(ShardError::from)?;
+        self.shard = Shard::open_with(self.identity, store, engine)?;
+        Ok(())
+    }
+
+    /// Returns a sandbox that continues from the stored state of this one.
+    pub(crate) fn duplicate(
+        &self,
+        services: O,
+        engine: Arc<dyn Engine>,
+    ) -> Result<Sandbox<O>, SandboxError> {
+        let mut copy = Sandbox::with_engine(self.settings.clone(), services, Arc::clone(&engine))?;
+        (copy.index, copy.injected, copy.clock_ms) = (self.index, self.injected, self.clock_ms);
+        copy.installed.clone_from(&self.installed);
+        copy.open(&self.back_up()?, engine)?;
+        copy.take_leadership()?;
+        Ok(copy)
+    }
+
+    /// Returns to a backup. As in a restored cluster, the clock does not go back, and new runs and client messages get
+    /// other ids and random values than those that were lost.
+    pub fn restore(&mut self, backup: &Backup) -> Result<(), SandboxError> {
         self.identity.incarnation.0 += 1;
-        self.shard = Shard::open(self.identity, store)?;
+        self.open(backup, Arc::new(ScriptEngine))?;
         self.apply_entry(vec![Command::BeginIncarnation(self.identity.incarnation)])?;
         self.injected = 0;
         self.installed.clear();

@@ -257,7 +257,7 @@ pub(crate) fn data(body: &Body) -> Data {
     body.data().unwrap_or_default()
 }
 
-fn script_error(failure: &Failure, value: Option<Data>) -> ScriptError {
+pub(crate) fn script_error(failure: &Failure, value: Option<Data>) -> ScriptError {
     let frames = failure.stack.iter().map(|line| StackFrame {
         function: line.function.clone(),
         file: line.file.clone(),

@@ -3,8 +3,8 @@
 //! The same programs, inputs and seed produce the same events and state. There is no consensus, bus or real time, and
 //! nothing leaves the process: the caller acts as clients and services.
 //!
-//! [`Sandbox`] is the driver. [`run`] runs one instance with a list of messages, [`testing`] tests workers, and
-//! [`recording`] replays inputs that were recorded in a cluster.
+//! [`Sandbox`] is the driver. [`run`] runs one instance with a list of messages, [`testing`] tests workers,
+//! [`recording`] replays inputs that were recorded in a cluster, and [`rehearsal`] tries a deploy on copies of instances.
 //!
 //! ```
 //! use sandbox::{Address, Event, InjectedMessage, Namespace, NoServices, Sandbox, Settings};
@@ -42,6 +42,7 @@ mod leader;
 mod migration;
 mod operator;
 pub mod recording;
+pub mod rehearsal;
 mod report;
 pub mod run;
 mod services;

@@ -82,7 +82,7 @@ impl<O: ExternalServices> Sandbox<O> {
         self.apply_checked(command(&view.address, plan, Some((view, checked))))
     }
 
-    fn apply_checked(&mut self, runs: MigrateChecked) -> Result<bool, SandboxError> {
+    pub(crate) fn apply_checked(&mut self, runs: MigrateChecked) -> Result<bool, SandboxError> {
         let outcomes = self.apply_entry(vec![Command::slice(Work::MigrateChecked(runs))])?;
         self.settle()
             .map(|()| outcomes == [Outcome::MigratedRuns(vec![true])])

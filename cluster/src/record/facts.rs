@@ -109,7 +109,8 @@ impl RecordedRequest {
     }
 
     /// Keeps the method, host and path. All other parts of an HTTP request may contain credentials.
-    pub(crate) fn of_http(request: &Data) -> RecordedRequest {
+    #[must_use]
+    pub fn of_http(request: &Data) -> RecordedRequest {
         let url = request.property("url").and_then(Data::as_text);
         RecordedRequest::Method(url.map(|url| {
             let url = url.to_string_lossy();

@@ -20,9 +20,6 @@ pub struct DeployArguments {
     /// Report how --migrate would affect running instances, without deploying
     #[arg(long)]
     pub dry_run: bool,
-    /// With --migrate, exit with 1 if some instances could not migrate
-    #[arg(long)]
-    pub strict: bool,
     /// Undeploy the workers that the project no longer defines; their running instances continue
     #[arg(long)]
     pub prune: bool,

@@ -6,7 +6,7 @@ different instances. Unlike a node, it prints no `error` for a cancelled run.";
 
 pub(super) const DEPLOY: &str = "\
 The scripts are deployed atomically, and actors move to them. A running workflow keeps the program that it started \
-with, unless you pass --migrate. With --dry-run, the command exits with 1 if an instance that should move cannot.";
+with, unless you pass --migrate. The command exits with 1 if an instance that should move cannot.";
 
 pub(super) const UNDEPLOY: &str = "\
 Running instances still accept messages that are addressed to NAME/KEY. The worker's schedules and subscriptions \

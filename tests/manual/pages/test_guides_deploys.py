@@ -92,7 +92,7 @@ def migration(page: Page) -> None:
 
     wait = "await until(() => this.packed);\n"
     page.write("orders.js", orders.replace(wait, wait + screen))
-    page.run("troupe deploy orders.js --migrate --strict")
+    page.run("troupe deploy orders.js --migrate")
     page.run("troupe call Purchase/7 pack")
     page.run("troupe result Purchase/7 --wait")
     assert state_of(page, "Bank", "default") == {"screened": True}

@@ -1,5 +1,5 @@
 import { service, sleep, step, workflow } from "troupe";
-import { Limiter, pay, pooledId, sendTraced, uniqueId } from "forge";
+import { Limiter, pay, payWithKey, pooledId, sendTraced, uniqueId } from "forge";
 import { get, post, soon } from "../client.js";
 
 const bank = service("Bank");
@@ -24,6 +24,7 @@ const WRITES = {
   comment: () => step("comment", () => write("comments")),
   loop: () => repeat(() => step("comment", () => write("comments"), { retry: false })),
   ownKey: () => step("comment", async () => void await fetch("https://forge.example/comments", { method: "POST", headers: { "idempotency-key": "7" } })),
+  packageKey: () => step("charge", () => payWithKey("x-idempotency-key")),
   async timedBatch() {
     const startedAt = Date.now();
     for (const item of [1, 2, 3]) await step("comment", () => write("comments", { item, startedAt })).catch(() => {});

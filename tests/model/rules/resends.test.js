@@ -21,6 +21,12 @@ test.each([[200, 1], [{ headers: { "idempotent-replayed": "true" } }, 0]])("a re
   expect([endOf(worker), requests.length, worker.unresolved.length]).toEqual(["completed", 2, reports]);
 });
 
+test("a package's random key is replaced by a stable one, in any header", async () => {
+  const { worker, requests } = await run(Write, "packageKey", [200, 200]);
+  const sent = requests[1].headers["x-idempotency-key"];
+  expect([endOf(worker), sent.length, sent === worker.result]).toEqual(["completed", 36, false]);
+});
+
 test.each([["mail", undefined, 1], ["mail", 503, 0], ["safeMail", undefined, 0]])("a service's repetition is reported: %s, %s", async (form, status, reports) => {
   const worker = new Write({ input: form });
   let count = 0;

@@ -19,6 +19,8 @@ mod hosts;
 mod live;
 mod methods;
 mod moves;
+mod omissions;
+mod rehearsals;
 mod reverts;
 mod stuck;
 mod surprises;

@@ -36,8 +36,8 @@ pub const TYPES: &str = include_str!("../types/troupe.d.ts");
 pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
 pub use deploy_checks::{
-    CallSite, CallSites, InputChange, KeyedSteps, call_sites, input_change, keyed_steps,
-    upgrade_calls,
+    CallSite, CallSites, InputChange, KeyedSteps, Outline, Replacement, Unit, call_sites,
+    input_change, keyed_steps, upgrade_calls,
 };
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use hosts::declared_hosts;
@@ -47,5 +47,5 @@ pub use modules::{Host, Hosts};
 pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};
 pub use stored::explicit_keys;
-pub use variables::manifest_of;
+pub use variables::{forgotten_variables, manifest_of, variables_read_by};
 pub use vendor_keys::has_private_key;

@@ -20,6 +20,7 @@ pub mod image;
 pub mod limits;
 mod link;
 pub mod machine;
+pub mod observation;
 pub mod regex;
 pub mod restricted;
 pub mod segments;

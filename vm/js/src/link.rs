@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use crate::builtins::{REMOVE_PROTOTYPE, math, standard};
 use crate::bytecode::Code;
-use crate::bytecode::ops;
+use crate::bytecode::ops::{self, Marks};
+use crate::bytecode::standard::FileOrigin;
 use crate::bytecode::verify;
 use crate::data::{DecodeError, FunctionIndex, PositionCache};
 use crate::image::{Base, Key, Names};
@@ -13,6 +14,7 @@ use crate::machine::Machine;
 use crate::machine::host::Host;
 use crate::machine::memory::Memory;
 use crate::machine::natives::Natives;
+use crate::observation::Observer;
 use crate::restricted::NATIVES;
 use crate::semantics;
 
@@ -77,7 +79,7 @@ impl Code {
         let ops = (0..self.functions.len() as u32).map(|index| {
             let heights = verify::heights(self, index);
             let heights = heights.expect("linked code is verified");
-            ops::translate(self, FunctionIndex(index), &heights, &[])
+            ops::translate(self, FunctionIndex(index), &heights, Marks::default())
         });
         self.links.ops = ops.collect();
         self.links.lines.take();
@@ -86,13 +88,25 @@ impl Code {
 
     /// Translates the script's own functions again, so that they report each statement to the host.
     pub fn link_statements(&mut self) {
+        self.link_marks(false);
+    }
+
+    /// Translates the script's own functions again, so that they report to an observer.
+    pub fn link_observer(&mut self, observer: Arc<Observer>) {
+        self.link_marks(true);
+        self.links.observer = Some(observer);
+    }
+
+    fn link_marks(&mut self, reads: bool) {
         for at in 0..self.functions.len() {
             let index = FunctionIndex(at as u32);
-            let marked = self
-                .details(index)
-                .map_or(&[][..], |details| &details.statements);
-            if let (false, Ok(heights)) = (marked.is_empty(), verify::heights(self, index.0)) {
-                self.links.ops[at] = ops::translate(self, index, &heights, marked);
+            if let Some(details) = self.details(index)
+                && (!details.statements.is_empty() || reads && details.origin == FileOrigin::Script)
+                && let Ok(heights) = verify::heights(self, index.0)
+            {
+                let statements = &details.statements;
+                let ops = ops::translate(self, index, &heights, Marks { statements, reads });
+                self.links.ops[at] = ops;
             }
         }
     }

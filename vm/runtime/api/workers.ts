@@ -22,8 +22,8 @@ import { currentTask, existingTask, isChild, scheduler } from "./tasks.ts";
 import { isSchema, validate } from "./validation.ts";
 import type { Schema } from "./validation.ts";
 
-const COMMON = ["labels", "query", "retention", "budget", "formerNames"];
-const OF_CLASSES = ["methods", "version", "migrate", "revert", "transient", "formerly"];
+const COMMON = ["labels", "query", "retention", "budget", "formerNames", "version"];
+const OF_CLASSES = ["methods", "migrate", "revert", "transient", "formerly"];
 const OF_WORKFLOWS = ["input", "limit", "schedule", "missed", "overlap"];
 const OF_ACTORS = ["concurrent", "key", "subscribe"];
 

@@ -202,6 +202,8 @@ pub enum Instruction {
     Fields(Box<FieldOptions>),
     /// A declaration: the names of a worker with `formerNames` after its first, ending with the present one.
     Names(Vec<String>),
+    /// A declaration: the option `version` of a workflow that is a function.
+    Version(u32),
 }
 
 /// The options `transient` and `formerly`.
@@ -245,6 +247,7 @@ impl Instruction {
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
                 | Instruction::Budget(_)
+                | Instruction::Version(_)
                 | Instruction::Names(_)
                 | Instruction::Fields(_)
                 | Instruction::UsualConfig { .. }

@@ -163,6 +163,7 @@ impl Instruction {
             | I::Labels { .. }
             | I::Timeouts(_)
             | I::Budget(_)
+            | I::Version(_)
             | I::Names(_)
             | I::Fields(_)
             | I::UsualConfig { .. } => [None; 3],

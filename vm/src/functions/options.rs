@@ -168,6 +168,30 @@ impl WorkerDefinition {
             .unwrap_or(&self.name)
     }
 
+    /// Returns whether the worker has a later `version` than another, and no `migrate`, and so declares that it accepts the
+    /// old values as they are.
+    pub fn accepts_values_of(&self, old: &Self) -> bool {
+        let version = |worker: &Self| {
+            let of_function = worker.declarations().find_map(|it| match it {
+                Instruction::Version(version) => Some(*version),
+                _ => None,
+            });
+            worker
+                .class()
+                .map_or(of_function.unwrap_or(1), |class| class.version)
+        };
+        let converts = |it: &Instruction| {
+            matches!(
+                it,
+                Instruction::RunTasks {
+                    migrate: Some(_),
+                    ..
+                }
+            )
+        };
+        version(self) > version(old) && !self.code.instructions.iter().any(converts)
+    }
+
     /// Returns the option `budget`.
     pub fn budget(&self) -> Option<u32> {
         self.declarations()

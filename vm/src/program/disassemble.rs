@@ -157,6 +157,7 @@ impl Writer<'_> {
             Instruction::Labels { function } => format!("Labels by {}", operand(function)),
             Instruction::Timeouts(options) => format!("{options:?}"),
             Instruction::Budget(factor) => format!("Budget {factor}"),
+            Instruction::Version(version) => format!("Version {version}"),
             Instruction::Names(names) => format!("Names {names:?}"),
             Instruction::Fields(options) => format!("{options:?}"),
             Instruction::UsualConfig { config } => format!("UsualConfig {}", operand(config)),

@@ -7,7 +7,7 @@ mod disassemble;
 mod interfaces;
 
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
@@ -244,6 +244,14 @@ impl Program {
                 interfaces: OnceLock::new(),
             })
         })
+    }
+
+    /// Returns a copy whose own code reports to an observer, and otherwise behaves the same.
+    #[must_use]
+    pub fn observed_by(&self, observer: &Arc<js::observation::Observer>) -> Program {
+        let mut program = self.clone();
+        program.content.code.link_observer(Arc::clone(observer));
+        program
     }
 
     /// Returns a copy that takes none of the interpreter's shortcuts, and must behave and cost the same. For tests.

@@ -10,6 +10,7 @@ mod kept_states;
 mod labels;
 mod open_calls;
 mod open_waits;
+mod records;
 mod spans;
 mod unresolved;
 
@@ -31,6 +32,7 @@ pub use crate::protocol::{
 };
 pub use crate::tasks::inspect::{HeapSize, WaitingCall, WaitingStack};
 pub use open_waits::WaitSummary;
+pub use records::Records;
 
 /// The reason why a run cannot be created.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

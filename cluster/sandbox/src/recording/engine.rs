@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, Engine, Migration, Program, Run, RunView, Thrown, TurnResult, WorkerFacts,
-    script,
+    Context, Effect, Engine, MigratedRun, Migration, Program, Run, RunView, Thrown, TurnResult,
+    WorkerFacts, script,
 };
-use cluster::message::Body;
+use cluster::message::{Body, ProgramId};
 use cluster::record::{Failure, KeptState, LabelsRecord, TurnInput};
 use cluster::shard::is_generated;
 use parking_lot::Mutex;
@@ -32,9 +32,25 @@ const UNRECORDED: &[u8] = b"not recorded";
 
 type Bytes16 = [u8; 16];
 
+/// Supplies the programs of an engine, and controls its turns.
+pub(crate) trait Supervisor: Send + Sync {
+    fn program(&self, id: ProgramId) -> Option<Arc<vm::Program>>;
+
+    /// Runs a turn of an instance with `run`, or leaves it out.
+    fn turn(
+        &self,
+        of: (&str, ProgramId),
+        input: &TurnInput,
+        context: &Context<'_>,
+        run: &mut dyn FnMut(&Context<'_>) -> TurnResult,
+    ) -> TurnResult;
+}
+
 /// The recorded run ids, seeds and timer times.
 #[derive(Default)]
-pub(super) struct Runs {
+pub(crate) struct Runs {
+    /// If there is one, all instances run.
+    pub(super) supervisor: Option<Arc<dyn Supervisor>>,
     pub(super) instances: BTreeSet<String>,
     /// The instances with generated keys that are not simulated.
     pub(super) external: BTreeSet<String>,
@@ -94,6 +110,28 @@ pub(super) struct RunStart {
 }
 
 impl Runs {
+    pub(crate) fn supervised_by(supervisor: Arc<dyn Supervisor>) -> Runs {
+        Runs {
+            supervisor: Some(supervisor),
+            ..Runs::default()
+        }
+    }
+
+    /// Makes the next start of an instance continue a snapshot, with these effects as its first turn.
+    pub(crate) fn restore_at_start(&self, worker: &Worker, snapshot: Bytes, effects: Vec<Effect>) {
+        let turn = TurnResult {
+            effects,
+            ..TurnResult::waiting()
+        };
+        let start = RunStart {
+            run: worker.identity().run,
+            carried_over: None,
+            in_progress: Some((snapshot, turn)),
+        };
+        let instance = worker.identity().address.to_string();
+        self.starts.lock().insert(instance, vec![start]);
+    }
+
     /// Stores a step's random seed and, if its input is a timer or subscription update, that input. `turns` is the
     /// number of earlier turns of the run.
     pub(super) fn add_step(&mut self, step: &Step, turns: u64) {
@@ -157,7 +195,9 @@ impl Runs {
     /// Returns whether an instance was recorded or has a generated key, as spawned children do.
     pub(super) fn has(&self, address: &Address) -> bool {
         let text = address.to_string();
-        self.instances.contains(&text) || (is_generated(address) && !self.external.contains(&text))
+        self.supervisor.is_some()
+            || self.instances.contains(&text)
+            || (is_generated(address) && !self.external.contains(&text))
     }
 
     fn next(&self, address: &Address) -> Option<RunStart> {
@@ -168,23 +208,32 @@ impl Runs {
 }
 
 /// Loads programs whose runs use the recorded ids and seeds.
-pub(super) struct RecordedEngine(pub(super) Arc<Runs>);
+pub(crate) struct RecordedEngine(pub(crate) Arc<Runs>);
 
-impl Engine for RecordedEngine {
-    fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
-        let program = Arc::new(script::decode(bytes)?);
-        Ok(Arc::new(Recorded {
+impl RecordedEngine {
+    fn wrap(&self, program: Arc<vm::Program>) -> Arc<dyn Program> {
+        Arc::new(Recorded {
             script: script::decoded(Arc::clone(&program)),
             program,
             runs: Arc::clone(&self.0),
-        }))
-    }
-
-    fn loaded(&self, _: cluster::ProgramId) -> Option<Arc<dyn Program>> {
-        None
+        })
     }
 }
 
+impl Engine for RecordedEngine {
+    fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
+        match self.loaded(ProgramId(*blake3::hash(bytes).as_bytes())) {
+            Some(program) => Ok(program),
+            None => Ok(self.wrap(Arc::new(script::decode(bytes)?))),
+        }
+    }
+
+    fn loaded(&self, id: ProgramId) -> Option<Arc<dyn Program>> {
+        Some(self.wrap(self.0.supervisor.as_ref()?.program(id)?))
+    }
+}
+
+#[derive(Clone)]
 struct Recorded {
     program: Arc<vm::Program>,
     script: Arc<dyn Program>,
@@ -202,6 +251,7 @@ impl Recorded {
         RecordedRun {
             inner,
             instance,
+            program: ProgramId(self.program.hash().0),
             run,
             turns,
             carried_over: None,
@@ -233,8 +283,15 @@ impl Program for Recorded {
         self.script.is_limited(worker)
     }
 
-    fn migration(&self, _: &[u8]) -> Result<Box<dyn Migration>, String> {
-        Err("a recording cannot migrate".to_owned())
+    fn is_mixed(&self) -> bool {
+        self.script.is_mixed()
+    }
+
+    fn migration(&self, plan: &[u8]) -> Result<Box<dyn Migration>, String> {
+        Ok(Box::new(RecordedMigration {
+            inner: self.script.migration(plan)?,
+            to: self.clone(),
+        }))
     }
 
     fn exported(&self) -> Vec<String> {
@@ -266,11 +323,11 @@ impl Program for Recorded {
         self.script.is_fatal(worker, thrown, limits, semantics)
     }
 
-    /// Disables schedules, because the runs that they started are already in the recording.
     fn later_names(&self, worker: &str) -> &[String] {
         self.script.later_names(worker)
     }
 
+    /// Disables schedules, because the runs that they started are already in the recording.
     fn schedule(&self, _: &str) -> Option<&Schedule> {
         None
     }
@@ -334,11 +391,52 @@ impl Program for Recorded {
     }
 }
 
+struct RecordedMigration {
+    inner: Box<dyn Migration>,
+    to: Recorded,
+}
+
+impl Migration for RecordedMigration {
+    fn migrate(
+        &self,
+        run: &dyn Run,
+        unconverted: Option<&[u8]>,
+        verdict: Option<&[u8]>,
+        context: &Context<'_>,
+    ) -> Result<MigratedRun, String> {
+        let run = run.as_any().downcast_ref::<RecordedRun>();
+        let (run, inner) = run
+            .and_then(|run| Some((run, run.inner.as_deref()?)))
+            .ok_or("the run is not recorded")?;
+        let moved = self.inner.migrate(inner, unconverted, verdict, context)?;
+        let wrapped = self
+            .to
+            .run(run.instance.clone(), Some(moved.run), run.run, run.turns);
+        Ok(MigratedRun {
+            run: Box::new(wrapped),
+            ..moved
+        })
+    }
+
+    fn is_reversal(&self) -> bool {
+        self.inner.is_reversal()
+    }
+
+    fn needs_unconverted(&self) -> bool {
+        self.inner.needs_unconverted()
+    }
+
+    fn unconverted_after_reads(&self, _: &dyn Run, _: &[u8], _: &[u8]) -> Option<Bytes> {
+        None
+    }
+}
+
 /// A run of the recording. `inner` is `None` for an unrecorded instance.
 struct RecordedRun {
     inner: Option<Box<dyn Run>>,
     /// `NAME/KEY`.
     instance: String,
+    program: ProgramId,
     run: [u8; 16],
     turns: u64,
     /// The oldest semantics version that can run its program.
@@ -446,7 +544,11 @@ impl Run for RecordedRun {
             }
             _ => {}
         }
-        let mut ran = inner.turn(&input, &context);
+        let mut run = |context: &Context<'_>| inner.turn(&input, context);
+        let mut ran = match &self.runs.supervisor {
+            Some(it) => it.turn((&self.instance, self.program), &input, &context, &mut run),
+            None => run(&context),
+        };
         self.runs
             .last_turns_ms
             .lock()
@@ -495,6 +597,7 @@ impl Run for RecordedRun {
         Box::new(RecordedRun {
             inner: self.inner.as_ref().map(|run| run.copy()),
             instance: self.instance.clone(),
+            program: self.program,
             run: self.run,
             turns: self.turns,
             semantics_min: self.semantics_min,

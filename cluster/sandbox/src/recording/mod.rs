@@ -11,7 +11,7 @@ mod async_tests;
 mod call;
 mod comparison;
 mod difference;
-mod engine;
+pub(crate) mod engine;
 mod file;
 mod fork;
 mod fork_point;

@@ -6,6 +6,7 @@
 
 mod decisions;
 mod inputs;
+mod rehearsal;
 mod routes;
 
 use std::collections::BTreeMap;

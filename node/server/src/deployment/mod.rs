@@ -13,6 +13,7 @@ mod declared_hosts;
 mod follow;
 mod install;
 mod migrate;
+mod omissions;
 mod projects;
 mod release;
 mod removals;

@@ -245,7 +245,7 @@ impl Deployment {
         Ok(None)
     }
 
-    /// Asks about a worker that starts empty while one of its kind that has data is gone from the source.
+    /// Asks about a worker that starts empty while one of its kind that has data or starts runs is gone from the source.
     async fn possible_rename(
         &self,
         names: &Names<'_>,
@@ -260,14 +260,23 @@ impl Deployment {
         let mut gone = Vec::new();
         let mut options = Vec::new();
         for (name, id) in self.gateway.names(namespace) {
-            if names.obsolete.iter().all(|it| it.name != name) {
+            let Some(obsolete) = names.obsolete.iter().find(|it| it.name == name) else {
                 continue;
-            }
+            };
             let old = self.program_by(namespace, &name, id).await;
             let old_kind = old.and_then(|old| Kind::of(&old, old.worker(&name)?));
             let is_other_kind = old_kind.is_some_and(|it| Some(it) != kind);
-            if !is_other_kind && self.contents_of(namespace, &name).await?.has_data {
-                gone.push(names.system.present_name(namespace, &name).to_owned());
+            let trigger = obsolete.trigger.as_ref().filter(|_| !obsolete.pruned);
+            if !is_other_kind
+                && (trigger.is_some() || self.contents_of(namespace, &name).await?.has_data)
+            {
+                let present = names.system.present_name(namespace, &name);
+                gone.push(match trigger {
+                    Some(trigger) => {
+                        format!("{present}, whose {trigger} would keep starting runs,")
+                    }
+                    None => present.to_owned(),
+                });
                 options.push(names.option_for(worker, &name));
             }
         }

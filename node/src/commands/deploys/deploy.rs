@@ -32,7 +32,7 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     let client = Client::for_migration(&arguments.client);
     let mut response: DeployResponse = client.post("/programs", &scripts, None)?;
     let restart = arguments.migration.restart;
-    let code = if arguments.dry_run || arguments.strict {
+    let code = if wanted {
         migration_report::exit_code(&response.migrated, restart)
     } else {
         ExitCode::SUCCESS
@@ -120,7 +120,10 @@ pub(in crate::commands) fn read(
     let gathered = directory.gather(&directory.programs(&entries));
     directory.variables.report(false);
     match gathered {
-        Ok(scripts) => Ok(request(scripts)),
+        Ok(scripts) => {
+            directory.variables.refuse_ignored(&scripts.files.texts)?;
+            Ok(request(scripts))
+        }
         Err(rejected) => {
             super::check::print(&rejected);
             bail!("nothing was deployed because a script does not compile");
@@ -201,9 +204,7 @@ fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<St
     for before in replaced {
         let name = &before.name;
         let file = &before.file;
-        if let Some(project) = &before.project {
-            notes.push(format!("{name} of the project {project} was replaced; rename one of them, or use another namespace, to keep both"));
-        } else if !is_same_file(file, &deployed.file) {
+        if !is_same_file(file, &deployed.file) {
             notes.push(format!(
                 "{name} from {file} was replaced by {name} from {}; unless it has only moved, rename one of them to keep both",
                 deployed.file

@@ -96,7 +96,7 @@ fn differences(worker: &MigratedView) {
     }
 }
 
-/// Returns a failure exit code if some instances could not migrate, so that CI can run `--dry-run` before deploying.
+/// Returns a failure exit code if some instances stay on their old program.
 pub(in crate::commands) fn exit_code(workers: &[MigratedView], restart: bool) -> ExitCode {
     let mut waits = workers.iter().flat_map(|worker| &worker.waits);
     if !restart && waits.any(|wait| wait.to.is_none()) {

@@ -115,9 +115,10 @@ fn report(
         }
         outcome::print(result, arguments.dry_run);
     }
+    let code = migration_report::exit_code(migrated, restart);
     if arguments.dry_run {
-        migration_report::exit_code(migrated, restart)
+        code
     } else {
-        outcome::exit_code(result, ExitCode::SUCCESS)
+        outcome::exit_code(result, code)
     }
 }

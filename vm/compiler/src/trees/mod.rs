@@ -214,6 +214,8 @@ pub(crate) struct Prologue {
     pub(crate) later_names: Option<Vec<String>>,
     /// The option `budget`, unless it is 1.
     pub(crate) budget: Option<u32>,
+    /// The option `version` of a workflow that is a function.
+    pub(crate) version: Option<u32>,
     /// The options `transient` and `formerly`, if either is set.
     pub(crate) fields: Option<vm::commands::instruction::FieldOptions>,
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::ops::{Ops, translate_as};
+use super::ops::{Marks, Ops, translate_as};
 use super::{Code, Instruction, verify};
 use crate::data::FunctionIndex;
 
@@ -45,7 +45,7 @@ impl Fragment {
             FunctionIndex(index),
             &function,
             &heights,
-            &[],
+            Marks::default(),
         )))
     }
 }

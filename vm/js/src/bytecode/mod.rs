@@ -74,6 +74,8 @@ pub struct Links {
     pub(crate) has_bare_objects: bool,
     /// Whether a test has disabled the interpreter's shortcuts. Only a debug build reads it.
     pub(crate) has_no_shortcuts: bool,
+    /// The receiver of the script's reads and bugs, in the rehearsal of a deploy.
+    pub(crate) observer: Option<Arc<crate::observation::Observer>>,
     /// For a standard program, each entry of `keys` as a property key.
     pub(crate) property_keys: Vec<Key>,
     /// For a standard program, the long entries of `keys`.

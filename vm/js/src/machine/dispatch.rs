@@ -78,7 +78,17 @@ impl<'p> Machine<'p> {
                 Ok(Flow::Next)
             }
             Statement => {
+                self.observe_statement();
                 self.host.statement(self);
+                Ok(Flow::Next)
+            }
+            ObserveProperty { object, key } => {
+                let key = Value::Text(&self.code.keys[key as usize]);
+                self.observe_read(self.stack[r(object)], key);
+                Ok(Flow::Next)
+            }
+            ObserveElement { object, key } => {
+                self.observe_read(self.stack[r(object)], self.stack[r(key)]);
                 Ok(Flow::Next)
             }
             _ => self.read_op(op, base),

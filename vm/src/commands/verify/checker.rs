@@ -72,6 +72,7 @@ impl Checker<'_> {
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
             | Instruction::Budget(_)
+            | Instruction::Version(_)
             | Instruction::Names(_)
             | Instruction::Fields(_)
             | Instruction::UsualConfig { .. }
@@ -279,6 +280,7 @@ impl Checker<'_> {
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
                 | Instruction::Budget(_)
+                | Instruction::Version(_)
                 | Instruction::Names(_)
                 | Instruction::Fields(_)
                 | Instruction::UsualConfig { .. }

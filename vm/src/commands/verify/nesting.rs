@@ -116,6 +116,7 @@ impl Checker<'_> {
             }
             Instruction::Timeouts(_)
             | Instruction::Budget(_)
+            | Instruction::Version(_)
             | Instruction::Names(_)
             | Instruction::Fields(_) => self.at_beginning(),
             Instruction::Labels { function: operand }

@@ -349,6 +349,7 @@ impl<'a> Run<'a> {
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
             | Instruction::Budget(_)
+            | Instruction::Version(_)
             | Instruction::Names(_)
             | Instruction::Fields(_)
             | Instruction::UsualConfig { .. } => self.advance(),

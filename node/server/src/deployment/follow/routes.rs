@@ -44,6 +44,10 @@ pub(super) struct PlannedRoute {
 }
 
 impl PlannedRoute {
+    pub(super) fn route(&self) -> &Route {
+        &self.route
+    }
+
     pub(super) fn instances(&self) -> u64 {
         self.outdated.values().sum()
     }

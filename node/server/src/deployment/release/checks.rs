@@ -83,6 +83,16 @@ impl Deployment {
             problems.extend(conflicts);
             deploy.warnings.extend(warnings);
         }
+        if let Some(scripts) = scripts {
+            let omissions =
+                Box::pin(self.omissions(namespace, scripts, programs, deploy.migrates())).await?;
+            deploy.warnings.extend(omissions.warnings);
+            if scripts.requires_decisions {
+                problems.extend(omissions.problems);
+            } else {
+                deploy.warnings.extend(omissions.problems);
+            }
+        }
         // A doubtful name also stops `--restart`, and one that would hide the data of another worker `troupe dev`.
         let is_strict = requires_decisions || !problems.is_empty();
         // `troupe dev` migrates, but reports what a plain deploy would ask.
@@ -115,10 +125,33 @@ impl Deployment {
         }
         problems.extend(callers.problems);
         deploy.warnings.extend(callers.warnings);
-        if !problems.is_empty() {
-            if is_strict {
-                return Err(refusal(&problems));
+        if is_strict && !problems.is_empty() {
+            return Err(refusal(&problems));
+        }
+        if problems.is_empty() && !options.restart {
+            let rehearsed = Box::pin(self.rehearse(namespace, moves, migrates)).await?;
+            deploy.notes.extend(rehearsed.gaps);
+            let lines = rehearsed.findings.join("\n  ");
+            // Earlier code cannot be edited to accept both forms, and an operator who returns to it is in a hurry.
+            if programs.iter().any(|it| it.is_return) {
+                let warning =
+                    format!("the earlier code misreads values of the later release:\n  {lines}");
+                deploy
+                    .warnings
+                    .extend((!lines.is_empty()).then_some(warning));
+            } else if is_strict && !lines.is_empty() {
+                let message = format!(
+                    "nothing was deployed, because the new code has failed its rehearsal:\n  {lines}"
+                );
+                return Err(GatewayError::Refused(Rejection::new(
+                    codes::UNDECIDED,
+                    message,
+                )));
+            } else {
+                problems = rehearsed.findings;
             }
+        }
+        if !problems.is_empty() {
             let lines = problems.join("\n  ");
             let warning = format!("`troupe deploy` would refuse this change:\n  {lines}");
             deploy.warnings.push(warning);

@@ -37,6 +37,7 @@ pub(crate) mod migration_check;
 pub(crate) mod migration_preview;
 mod programs;
 mod records;
+pub(crate) mod rehearsal;
 mod routes;
 pub(crate) mod select;
 mod story_calls;
@@ -66,6 +67,7 @@ pub use listing::{
     RequestCounts, WaitingRows,
 };
 use migration_check::MigrationTarget;
+use rehearsal::TakeSample;
 
 pub use details::{
     Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, Resumable, SendTimes,

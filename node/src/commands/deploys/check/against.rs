@@ -26,8 +26,17 @@ pub(super) struct WaitOutcome {
 /// The reason why instances cannot migrate, and how to fix it.
 struct Obstacle {
     text: String,
+    /// Whether a run may migrate nevertheless, depending on its history.
+    is_uncertain: bool,
     accept: Option<String>,
     remedy: Option<String>,
+}
+
+impl WaitOutcome {
+    /// Returns whether a run that waits there would stay behind.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.to.as_ref().is_err_and(|why| !why.is_uncertain)
+    }
 }
 
 /// Compares each worker of the script `old` with the worker of the same name in `programs`.
@@ -71,6 +80,7 @@ fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<WaitOutco
             let waits = waits.map(|(at, to)| {
                 let why = |stays: Blocker| Obstacle {
                     text: stays.to_string(),
+                    is_uncertain: stays == Blocker::Unchecked,
                     accept: stays.accept_value().map(str::to_owned),
                     remedy: plan.remedy(old, new, &at, &stays),
                 };
@@ -83,6 +93,7 @@ fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<WaitOutco
             let text = none.to_string();
             let why = Obstacle {
                 text,
+                is_uncertain: false,
                 accept: None,
                 remedy: None,
             };
@@ -96,9 +107,7 @@ pub(super) fn print(waits: &[WaitOutcome]) {
     let rows = waits.iter().map(|wait| {
         let then = match &wait.to {
             Ok(to) => format!("continue at {to}"),
-            Err(why) if why.text == Blocker::Unchecked.to_string() => {
-                "depends on the run's history".to_owned()
-            }
+            Err(why) if why.is_uncertain => "depends on the run's history".to_owned(),
             Err(why) => format!("cannot migrate: {}", why.text),
         };
         vec![wait.worker.clone(), wait.at.clone(), then]

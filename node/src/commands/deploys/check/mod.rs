@@ -64,6 +64,7 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
             output::lines(program.disassemble().trim_end());
         }
     }
+    let is_blocked = waits.iter().flatten().any(against::WaitOutcome::is_blocked);
     if let Some(waits) = waits
         && arguments.output == Output::Table
     {
@@ -86,7 +87,7 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
             eprintln!("{line}");
         }
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(ExitCode::from(u8::from(is_blocked)))
 }
 
 /// Validates the webhooks of the scripts' projects, and with all `programs` of a project also their workers.

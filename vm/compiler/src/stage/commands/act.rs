@@ -119,7 +119,7 @@ fn options<'p>(
     let is_class = tasks.as_ref().is_some_and(|tasks| tasks.class.is_some());
     let mut known = [OPTIONS, if is_class { &tasks::CLASS_OPTIONS } else { &[] }].concat();
     if tasks.is_some() {
-        known.push("fields");
+        known.extend(["fields", "version"]);
     }
     let given = arguments
         .optional(1)
@@ -154,6 +154,8 @@ fn options<'p>(
     let mut parsed = ActOptions::new(WorkerOptions::defaults(daemon, keyed));
     for (name, value) in &given {
         let read = match tasks {
+            Some(_) if name == "version" && !is_class => tasks::version(arguments, value)
+                .map(|version| parsed.prologue.version = Some(version)),
             Some(tasks) if tasks::CLASS_OPTIONS.contains(&name.as_str()) => {
                 tasks::class_option(arguments, (name, value), tasks)
             }

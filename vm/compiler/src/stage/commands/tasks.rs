@@ -97,6 +97,16 @@ fn members<'p>(machine: &mut Machine<'p>, class: &Value<'p>) -> Result<ClassOpti
     Ok(options)
 }
 
+pub(super) fn version<'p>(
+    arguments: &Arguments<'_, '_, '_, 'p>,
+    value: &Value<'p>,
+) -> Result<u32, Trap> {
+    let version = value.as_index().filter(|version| *version > 0);
+    let version =
+        version.ok_or_else(|| arguments.bad_option("version", "a positive integer", value));
+    version.map(|version| version as u32)
+}
+
 /// Reads one of [`CLASS_OPTIONS`].
 pub(super) fn class_option<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
@@ -123,10 +133,7 @@ pub(super) fn class_option<'p>(
                 value,
             ));
         }
-        ("version", _) => match value.as_index().filter(|version| *version > 0) {
-            Some(version) => class.version = version as u32,
-            None => return Err(arguments.bad_option(name, "a positive integer", value)),
-        },
+        ("version", _) => class.version = version(arguments, value)?,
         (_, Value::Array(id)) => {
             for item in arguments.machine.heap.array(*id) {
                 let wanted = item.as_text().map(ToString::to_string).unwrap_or_default();

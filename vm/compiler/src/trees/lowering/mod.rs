@@ -65,6 +65,9 @@ pub(crate) fn lower(
     if let Some(names) = &prologue.later_names {
         assembler.emit(Instruction::Names(names.clone()), span);
     }
+    if let Some(version) = prologue.version {
+        assembler.emit(Instruction::Version(version), span);
+    }
     if let Some(factor) = prologue.budget {
         assembler.emit(Instruction::Budget(factor), span);
     }

@@ -80,6 +80,16 @@ impl Builder {
         self.covered = self.at;
     }
 
+    /// Emits an op that reports the current instruction. It adds nothing to the instruction count.
+    pub(super) fn emit_observation(&mut self, op: Op) {
+        self.ops.push(op);
+        self.origins.push(Origin {
+            start: self.covered,
+            end: self.covered,
+            site: self.at,
+        });
+    }
+
     /// Emits an op that was copied from a jump's target. It counts as the stack instructions up to offset `end`, and
     /// its errors are reported at instruction `site`.
     pub(super) fn emit_inlined(&mut self, op: Op, end: u32, site: u32) {

@@ -12,7 +12,7 @@ use crate::bytecode::Instruction;
 use crate::data::FunctionIndex;
 use crate::image::Site;
 
-pub(crate) use translate::{translate, translate_as};
+pub(crate) use translate::{Marks, translate, translate_as};
 
 /// A register of a call. The slots come first, followed by one register per operand stack height.
 pub(crate) type Register = u16;
@@ -406,6 +406,16 @@ pub(crate) enum Op {
     },
     /// Reports the start of a statement to the host. It occurs only in code that was prepared for tracing.
     Statement,
+    /// Reports the read of a property that follows. It occurs only in code that has an observer.
+    ObserveProperty {
+        object: Register,
+        key: u32,
+    },
+    /// Like `ObserveProperty`, for a computed key.
+    ObserveElement {
+        object: Register,
+        key: Register,
+    },
 }
 
 /// An operator whose right operand is often an integer constant.
@@ -648,6 +658,8 @@ impl Op {
                 | Op::SetProperty { .. }
                 | Op::SetElement { .. }
                 | Op::Statement
+                | Op::ObserveProperty { .. }
+                | Op::ObserveElement { .. }
         )
     }
 

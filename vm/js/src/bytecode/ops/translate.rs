@@ -10,15 +10,23 @@ use crate::bytecode::verify::{self, Heights};
 use crate::bytecode::{Code, Function, Instruction};
 use crate::data::{Data, FunctionIndex};
 
-/// Translates a function, given the stack height before each instruction (`None` if it is unreachable). A
-/// `Op::Statement` precedes each instruction in `marked`, which is sorted.
+/// The places at which a function reports to a tracer or an observer.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Marks<'a> {
+    /// The instructions that an `Op::Statement` precedes, sorted.
+    pub(crate) statements: &'a [u32],
+    /// Whether it reports each read of a property.
+    pub(crate) reads: bool,
+}
+
+/// Translates a function, given the stack height before each instruction (`None` if it is unreachable).
 pub(crate) fn translate(
     code: &Code,
     index: FunctionIndex,
     heights: &[Option<Heights>],
-    marked: &[u32],
+    marks: Marks<'_>,
 ) -> Ops {
-    translate_as(code, index, code.function(index), heights, marked)
+    translate_as(code, index, code.function(index), heights, marks)
 }
 
 /// Like `translate`, for a variant of the function at `index`.
@@ -27,7 +35,7 @@ pub(crate) fn translate_as(
     index: FunctionIndex,
     function: &Function,
     heights: &[Option<Heights>],
-    marked: &[u32],
+    marks: Marks<'_>,
 ) -> Ops {
     let instructions = &function.instructions;
     let mut builder = Builder::new(function.slots);
@@ -52,8 +60,11 @@ pub(crate) fn translate_as(
             builder.mark_target(height.operands as usize);
         }
         op_of[at] = builder.ops.len() as u32;
-        if marked.binary_search(&(at as u32)).is_ok() {
+        if marks.statements.binary_search(&(at as u32)).is_ok() {
             builder.emit_statement();
+        }
+        if marks.reads {
+            observe(&mut builder, *instruction);
         }
         match instruction {
             Instruction::Jump(to) => jump(&mut builder, function, &op_of, *to),
@@ -85,6 +96,22 @@ pub(crate) fn translate_as(
         specialise(&mut translated, code);
     }
     translated
+}
+
+/// Emits the op that reports an instruction, if that reads a property.
+fn observe(builder: &mut Builder, instruction: Instruction) {
+    let top = builder.next_register().saturating_sub(1);
+    let op = match instruction {
+        Instruction::GetSlotProperty { slot, key } => Op::ObserveProperty { object: slot, key },
+        Instruction::GetProperty(key) => Op::ObserveProperty { object: top, key },
+        Instruction::GetElement => Op::ObserveElement {
+            object: top - 1,
+            key: top,
+        },
+        _ => return,
+    };
+    builder.materialise_all();
+    builder.emit_observation(op);
 }
 
 /// Replaces the instruction offset in each jump with the position of its op.

@@ -282,6 +282,12 @@ impl<'p> Machine<'p> {
 
     /// Converts an uncaught value to the error with which a turn fails.
     pub fn uncaught(&self, thrown: &Value<'p>) -> ScriptError {
+        let error = self.script_error_of(thrown);
+        self.observe_uncaught(thrown, &error);
+        error
+    }
+
+    fn script_error_of(&self, thrown: &Value<'p>) -> ScriptError {
         let value = match self.view(thrown) {
             // Properties such as `status` and `passing` must reach parents and clients, which see only plain values.
             Data::Error(error) if error.properties().len() > 1 => {

@@ -21,6 +21,7 @@ mod instances;
 mod instructions;
 mod iteration;
 mod lookup;
+mod observing;
 mod operations;
 mod private;
 mod promises;

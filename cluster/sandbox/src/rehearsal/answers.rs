@@ -1,0 +1,104 @@
+//! Answers the requests of a rehearsal, none of which leaves the sandbox.
+
+use std::sync::Arc;
+
+use cluster::Body;
+use cluster::dispatch::{Dispatch, RequestEvent};
+use cluster::record::RecordedRequest;
+use serde::{Deserialize, Serialize};
+use vm::Data;
+
+use super::director::Director;
+use crate::ExternalServices;
+use crate::event::data;
+use crate::services::answer_comparison;
+
+/// The property by which an invented answer is recognised, and any object that a script parses from it.
+pub(super) const INVENTED: &str = "#invented";
+
+const HTTP: &str = "Http";
+
+/// A service with a method, or a route without its ids. Requests to one destination get answers of one form.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Destination(String);
+
+impl Destination {
+    pub(super) fn new(service: &str, method: Option<String>) -> Destination {
+        let method = method.unwrap_or_default();
+        if service != HTTP {
+            return Destination(
+                format!("{service}.{method}")
+                    .trim_end_matches('.')
+                    .to_owned(),
+            );
+        }
+        let is_id = |part: &str| part.len() >= 24 || part.contains(|it: char| it.is_ascii_digit());
+        let parts = method.split('/').enumerate();
+        let parts = parts.map(|(at, part)| if at > 0 && is_id(part) { "*" } else { part });
+        Destination(Vec::from_iter(parts).join("/"))
+    }
+
+    fn of(service: &str, request: &Data) -> Destination {
+        let method = if service == HTTP {
+            RecordedRequest::of_http(request).method()
+        } else {
+            vm::methods::call_in(request).map(|(method, _)| method)
+        };
+        Destination::new(service, method)
+    }
+}
+
+impl std::fmt::Display for Destination {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(&self.0)
+    }
+}
+
+/// Returns an empty success.
+pub(super) fn invented(service: &str) -> Data {
+    let mark = (INVENTED, Data::Boolean(true));
+    let empty = Data::object_from([mark.clone()]).unwrap_or_default();
+    if service != HTTP {
+        return empty;
+    }
+    Data::object_from([("status", Data::Number(200.0)), ("body", empty), mark]).unwrap_or_default()
+}
+
+/// Returns the parts of a request that give it its meaning. Headers hold keys and credentials.
+fn contents(service: &str, request: Data) -> Data {
+    if service != HTTP {
+        return request.to_plain_without_loss();
+    }
+    let part = |name| request.property(name).cloned().unwrap_or_default();
+    let json = part("body").as_text().and_then(|text| {
+        vm::data::parse_foreign_json(&text.to_string_lossy(), &vm::Limits::default(), false).ok()
+    });
+    Data::object_from([
+        ("url", part("url")),
+        ("body", json.unwrap_or_else(|| part("body"))),
+    ])
+    .unwrap_or_default()
+}
+
+pub(super) struct Answers(pub(super) Arc<Director>);
+
+impl ExternalServices for Answers {
+    fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
+        if let Some(answer) = answer_comparison(request) {
+            return Some(answer);
+        }
+        let (service, message) = (request.service.name(), data(&request.body));
+        let sender = request
+            .from
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default();
+        let recorded = self.0.note_request(
+            &sender,
+            &Destination::of(service, &message),
+            &contents(service, message),
+        );
+        let answer = || recorded.unwrap_or_else(|| Body::from_data(invented(service)));
+        Some(RequestEvent::Answer(request.call.map(|_| answer())))
+    }
+}

@@ -1,0 +1,116 @@
+//! A way in which a deploy would misread old values.
+
+use std::fmt;
+
+/// A reason to refuse a deploy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// Identifies the fault, which many scenes can show.
+    pub(super) cause: String,
+    /// What goes wrong, with the line and an instance.
+    pub problem: String,
+    /// The outcomes with and without the deploy, if a scene has shown a difference.
+    pub effect: Option<String>,
+    /// What to change.
+    pub remedy: String,
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.problem)?;
+        for line in self.effect.iter().chain([&self.remedy]) {
+            write!(out, "\n    {line}")?;
+        }
+        Ok(())
+    }
+}
+
+/// Where an old value is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// In the state of an instance.
+    Stored(String),
+    /// In a message that a run on older code will send.
+    Sent(String),
+    /// In a queued or delayed message to an instance.
+    Queued(String),
+}
+
+impl Origin {
+    pub(super) fn instance(&self) -> &str {
+        let (Origin::Stored(instance) | Origin::Sent(instance) | Origin::Queued(instance)) = self;
+        instance
+    }
+
+    /// Returns the start of a clause, which the value completes.
+    pub(super) fn subject(&self) -> String {
+        match self {
+            Origin::Stored(instance) => format!("{instance} holds"),
+            Origin::Sent(instance) => format!("{instance} will pass"),
+            Origin::Queued(instance) => format!("a waiting message to {instance} has"),
+        }
+    }
+
+    /// Returns the other way out, besides accepting both forms.
+    pub(super) fn alternative(&self) -> &'static str {
+        match self {
+            Origin::Stored(_) => "convert the stored values with `version` and `migrate`",
+            Origin::Sent(_) => "move the waiting runs with `troupe deploy --migrate`",
+            Origin::Queued(_) => "deploy once that message has been processed",
+        }
+    }
+}
+
+impl Finding {
+    /// New code reads the property `added` at a place, but an old value has `gone`.
+    pub(super) fn lost_read(
+        worker: &str,
+        place: &str,
+        [gone, added]: [&str; 2],
+        origin: &Origin,
+    ) -> Finding {
+        Finding {
+            cause: gone.to_owned(),
+            problem: format!(
+                "{worker} reads `{added}` at {place}, but {} `{gone}`",
+                origin.subject()
+            ),
+            effect: None,
+            remedy: format!(
+                "accept both, as in `value.{added} ?? value.{gone}`, or {}; if `{gone}` is to be ignored, raise the option \
+                 `version` of {worker}",
+                origin.alternative()
+            ),
+        }
+    }
+
+    /// The deploy initializes a variable of a module again, which an actor has changed.
+    pub(super) fn reset_variable(instance: &transport::Address, name: &str) -> Finding {
+        Finding {
+            cause: format!("the variable {name}"),
+            problem: format!(
+                "{instance} would lose the value of the top-level variable `{name}`, whose declaration has changed"
+            ),
+            effect: None,
+            remedy: format!(
+                "keep the declaration until a deploy has copied the value to a field; if it is to start again, raise the \
+                 option `version` of {}",
+                instance.name()
+            ),
+        }
+    }
+
+    /// A run on older code reads a property of a result, which the new code does not supply as before.
+    pub(super) fn lost_result(instance: &str, place: &str, name: &str, change: &str) -> Finding {
+        Finding {
+            cause: name.to_owned(),
+            problem: format!(
+                "{instance} keeps its old code, which reads `{name}` at {place}, but {change}"
+            ),
+            effect: None,
+            remedy: format!(
+                "keep `{name}` as it was beside the new form, or move the waiting runs with `troupe deploy --migrate`"
+            ),
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! What a scene has done in one world.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster::ProgramId;
+use cluster::shard::GENERATED_KEY_PREFIX;
+use vm::observation::{Kind, Read, Shape};
+use vm::{Data, ScriptError};
+
+/// The number of a value's parts that are compared.
+const PARTS_MAX: usize = 256;
+
+/// The turns of an instance, or one of its getters.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Reader {
+    /// `NAME/KEY`. A generated key is cut off, because it can differ between the worlds.
+    pub(super) instance: String,
+    pub(super) getter: Option<String>,
+}
+
+impl Reader {
+    pub(super) fn new(instance: &str, getter: Option<&str>) -> Reader {
+        let instance = match instance.split_once('/') {
+            Some((worker, key)) if key.starts_with(GENERATED_KEY_PREFIX) => {
+                format!("{worker}/{GENERATED_KEY_PREFIX}…")
+            }
+            _ => instance.to_owned(),
+        };
+        Reader {
+            instance,
+            getter: getter.map(str::to_owned),
+        }
+    }
+}
+
+/// Something that an instance shows to the outside.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Output {
+    /// A request to a destination, after so many others.
+    Request(String, usize),
+    Getter(String),
+    Fields,
+}
+
+impl std::fmt::Display for Output {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Output::Request(destination, _) => write!(out, "request `{destination}`"),
+            Output::Getter(name) => write!(out, "getter `{name}`"),
+            Output::Fields => out.write_str("state"),
+        }
+    }
+}
+
+/// The numbers, strings and other scalars of a value, by their paths.
+pub(super) type Parts = BTreeMap<String, Data>;
+
+pub(super) fn parts_of(value: &Data) -> Parts {
+    fn add(parts: &mut Parts, path: &str, value: &Data) {
+        match value {
+            _ if parts.len() >= PARTS_MAX => {}
+            Data::Array(array) => {
+                for (at, item) in array.items().iter().enumerate().take(PARTS_MAX) {
+                    add(parts, &format!("{path}[{at}]"), item);
+                }
+            }
+            Data::Object(object) => {
+                let dot = if path.is_empty() { "" } else { "." };
+                for (name, item) in object.properties().iter().take(PARTS_MAX) {
+                    add(parts, &format!("{path}{dot}{name}"), item);
+                }
+            }
+            Data::Map(_) | Data::Set(_) | Data::Error(_) => {}
+            scalar => drop(parts.insert(path.to_owned(), scalar.clone())),
+        }
+    }
+    let mut parts = Parts::new();
+    add(&mut parts, "", value);
+    parts
+}
+
+pub(super) fn kind_of(value: &Data) -> Kind {
+    match value.to_plain_without_loss() {
+        Data::Undefined | Data::Null => Kind::Nullish,
+        Data::Boolean(_) => Kind::Boolean,
+        Data::Number(_) => Kind::Number,
+        Data::Text(_) => Kind::Text,
+        Data::Array(_) => Kind::Array,
+        Data::Object(_) => Kind::Object,
+        _ => Kind::Other,
+    }
+}
+
+pub(super) struct Bug {
+    pub(super) error: ScriptError,
+    /// Whether an invented answer may have caused it.
+    pub(super) is_doubtful: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Outcome {
+    /// The instances that have had a turn.
+    pub(super) instances: BTreeSet<String>,
+    pub(super) reads: BTreeMap<Reader, BTreeSet<(ProgramId, Read)>>,
+    /// The start of each function that has run.
+    pub(super) functions: BTreeSet<(ProgramId, u32)>,
+    /// The first bug of each reader.
+    pub(super) bugs: BTreeMap<Reader, Bug>,
+    /// The outputs of each instance, up to the first use of an invented answer.
+    pub(super) outputs: BTreeMap<(String, Output), Parts>,
+    /// The types of the results that runs on older code have received from each worker.
+    pub(super) results: BTreeMap<(String, String), Vec<Kind>>,
+    /// The objects that runs on older code have sent, each with a sender.
+    pub(super) sent: BTreeMap<Shape, String>,
+    /// Whether a script has read from an invented answer. What follows would not really happen.
+    pub(super) is_blind: bool,
+    /// Whether an instance has used up its turns.
+    pub(super) is_cut: bool,
+}

@@ -1,0 +1,121 @@
+//! Lists the scenes of a rehearsal. Each continues one instance from its stored state, until nothing is left to do.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use transport::{Address, Namespace};
+use vm::Data;
+use vm::methods::Signature;
+
+use super::scripts::Scripts;
+use super::{Sample, SampledInstance};
+use crate::event::data;
+
+/// The number of a worker's instances whose methods are called.
+const CALLED_MAX: usize = 4;
+
+#[derive(Clone)]
+pub(super) enum Cue {
+    /// Its timers fire, and its open requests are answered.
+    Time,
+    /// It gets a message that is waiting for it.
+    Waiting(Data),
+    /// It gets a call like an earlier one. The next real call may have other arguments.
+    Borrowed(Data),
+}
+
+#[derive(Clone)]
+pub(super) struct Scene {
+    pub(super) instance: Address,
+    pub(super) cue: Cue,
+}
+
+/// A sandbox has only the default namespace.
+pub(super) fn local(address: &Address) -> Option<Address> {
+    Address::new(Namespace::default(), address.name(), address.key()).ok()
+}
+
+fn parameters(signature: &Signature) -> &str {
+    &signature.text()[signature.method().len()..]
+}
+
+/// Returns a call of each method that the deploy keeps. It has the arguments of a recorded call with the same parameters.
+fn calls(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) -> Option<Vec<Data>> {
+    let (address, worker) = (&instance.view.address, &instance.view.worker);
+    let program = scripts.program(instance.view.program)?;
+    let own = program.interface(worker)?;
+    let successor = scripts
+        .change
+        .activated
+        .get(worker)
+        .filter(|_| program.is_actor(worker));
+    let next = successor
+        .and_then(|id| scripts.program(*id)?.interface(worker))
+        .unwrap_or(own);
+    let handlers = &program.worker(worker)?.class()?.handlers;
+    let kept = own.methods().filter(|it| {
+        next.method(it.method()) == Some(it) && handlers.iter().any(|name| name == it.method())
+    });
+    let call = |signature: &Signature| {
+        let fits = |method: &str| {
+            own.method(method)
+                .is_some_and(|it| parameters(it) == parameters(signature))
+        };
+        let recorded = sample
+            .calls
+            .iter()
+            .filter(|((to, method), _)| to.name() == worker && fits(method));
+        let best =
+            recorded.max_by_key(|((to, method), _)| (method == signature.method(), to == address));
+        let mut message = match best {
+            Some((_, body)) => data(body),
+            None if signature.count() == 0 => {
+                Data::object_from([("args", Data::array(Vec::new()).ok()?)]).ok()?
+            }
+            None => return None,
+        };
+        if let Data::Object(object) = &message {
+            let mut properties = object.properties().clone();
+            properties.insert("type".into(), Data::text(signature.method()));
+            if best.is_some_and(|((_, method), _)| method != signature.method()) {
+                properties.remove(&"signature".into());
+            }
+            message = Data::object(properties).ok()?;
+        }
+        Some(message)
+    };
+    Some(kept.filter_map(call).collect())
+}
+
+/// Returns the scenes, the most telling first.
+pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Scene> {
+    let scene = |address, cue| {
+        Some(Scene {
+            instance: local(address)?,
+            cue,
+        })
+    };
+    let mut scenes = VecDeque::from_iter(
+        sample
+            .instances
+            .iter()
+            .filter_map(|it| scene(&it.view.address, Cue::Time)),
+    );
+    scenes.extend(
+        sample
+            .waiting
+            .values()
+            .filter_map(|(to, body)| scene(to, Cue::Waiting(data(body)))),
+    );
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for instance in &sample.instances {
+        let count = counts.entry(&instance.view.worker).or_default();
+        *count += 1;
+        if *count <= CALLED_MAX {
+            let calls = calls(scripts, sample, instance).into_iter().flatten();
+            scenes.extend(
+                calls.filter_map(|call| scene(&instance.view.address, Cue::Borrowed(call))),
+            );
+        }
+    }
+    scenes
+}

@@ -1,0 +1,79 @@
+//! The programs of a deploy, and what their sources say.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cluster::ProgramId;
+use compiler::Outline;
+use vm::Program;
+
+use super::Change;
+
+/// Returns the strings that a program compares with, and that its successor has replaced. A sample must include the instances
+/// that hold them.
+#[must_use]
+pub fn retired_choices(old: &Program, new: &Program) -> BTreeSet<String> {
+    let replacements = Outline::of(old).replacements(&Outline::of(new));
+    let choices = replacements.into_iter().filter(|it| it.siblings.is_none());
+    choices.map(|it| it.gone).collect()
+}
+
+/// Returns the worker in `NAME/KEY`.
+pub(super) fn worker_of(instance: &str) -> &str {
+    instance
+        .split_once('/')
+        .map_or(instance, |(worker, _)| worker)
+}
+
+pub(super) struct Scripts {
+    pub(super) change: Change,
+    outlines: RefCell<BTreeMap<ProgramId, Arc<Outline>>>,
+}
+
+impl Scripts {
+    pub(super) fn new(change: Change) -> Scripts {
+        Scripts {
+            change,
+            outlines: RefCell::default(),
+        }
+    }
+
+    pub(super) fn program(&self, id: ProgramId) -> Option<&Program> {
+        self.change.programs.get(&id).map(Arc::as_ref)
+    }
+
+    pub(super) fn is_new(&self, id: ProgramId) -> bool {
+        self.change.activated.values().any(|it| *it == id)
+    }
+
+    /// Returns the pairs of a deployed program and one that replaces it.
+    pub(super) fn successions(&self) -> BTreeSet<(ProgramId, ProgramId)> {
+        let activated = self.change.activated.iter();
+        activated
+            .filter_map(|(name, new)| Some((*self.change.deployed.get(name)?, *new)))
+            .collect()
+    }
+
+    pub(super) fn outline(&self, id: ProgramId) -> Arc<Outline> {
+        let parse = || Arc::new(self.program(id).map(Outline::of).unwrap_or_default());
+        Arc::clone(self.outlines.borrow_mut().entry(id).or_insert_with(parse))
+    }
+
+    /// Returns `FILE:LINE`.
+    pub(super) fn place(&self, id: ProgramId, offset: u32) -> String {
+        let located = self.program(id).and_then(|it| it.sources().locate(offset));
+        located.map_or_else(
+            || "an unknown line".to_owned(),
+            |(file, at)| format!("{}:{}", file.name, at.line),
+        )
+    }
+
+    /// Returns whether the deploy raises the `version` of a worker without a `migrate`.
+    pub(super) fn accepts_old_values(&self, worker: &str) -> bool {
+        let [old, new] = [&self.change.deployed, &self.change.activated]
+            .map(|names| self.program(*names.get(worker)?)?.worker(worker));
+        new.zip(old)
+            .is_some_and(|(new, old)| new.accepts_values_of(old))
+    }
+}

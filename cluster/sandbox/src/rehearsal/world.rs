@@ -1,0 +1,377 @@
+//! The three sandboxes of a rehearsal.
+//!
+//! *Old* has the deployed release. *Mixed* has the state after the deploy, in which actors run the new code and waiting runs
+//! keep theirs. *New* is like Mixed, but those runs have been migrated too.
+
+use std::cell::OnceCell;
+use std::sync::Arc;
+
+use cluster::command::{Activate, CheckedRun, Command, Migrate, MigrateChecked, Offer};
+use cluster::engine::{Effect, Engine};
+use cluster::outcome::{Migrated, Outcome as Applied};
+use cluster::query::{self, InstanceView, QueryError};
+use cluster::{ProgramId, ShardError};
+use transport::{Address, Namespace};
+use vm::migration::Verdict;
+use vm::worker::Records;
+use vm::{Data, Intent, QueryContext, QueryReader, Worker};
+
+use super::SampledInstance;
+use super::answers::{Answers, invented};
+use super::director::Director;
+use super::outcome::Outcome;
+use super::scenes::{Cue, Scene, local};
+use super::scripts::Scripts;
+use crate::recording::engine::{RecordedEngine, Runs, Supervisor};
+use crate::{InjectedMessage, Sandbox, SandboxError, Settings};
+
+pub(super) type World = Sandbox<Answers>;
+
+/// An instance as the deploy leaves it.
+pub(super) struct Holder {
+    pub(super) address: Address,
+    pub(super) program: ProgramId,
+    /// Whether it runs the new code, now or after an `upgrade()`.
+    pub(super) is_moved: bool,
+    pub(super) records: Records,
+    /// The variables of modules whose changed values the deploy has discarded.
+    pub(super) reset: Vec<String>,
+}
+
+pub(super) struct Worlds {
+    pub(super) old: World,
+    pub(super) mixed: World,
+    pub(super) holders: Vec<Holder>,
+    /// It is built when a scene first needs it.
+    new: OnceCell<World>,
+    director: Arc<Director>,
+    runs: Arc<Runs>,
+}
+
+fn unreadable(error: QueryError) -> SandboxError {
+    ShardError::from(error).into()
+}
+
+fn bare(name: &str) -> Option<Address> {
+    Address::bare(Namespace::default(), name).ok()
+}
+
+fn activate<'a>(
+    world: &mut World,
+    names: impl IntoIterator<Item = (&'a String, &'a ProgramId)>,
+) -> Result<(), SandboxError> {
+    world.apply_entry(vec![Command::Activate(Activate {
+        namespace: Namespace::default(),
+        version: world.index + 1,
+        names: names
+            .into_iter()
+            .map(|(name, id)| (name.clone(), *id))
+            .collect(),
+        removed: Vec::new(),
+    })])?;
+    world.settle()
+}
+
+/// Moves the idle actors along their routes.
+fn sweep(world: &mut World, scripts: &Scripts) -> Result<(), SandboxError> {
+    for (name, route) in scripts
+        .change
+        .routes
+        .iter()
+        .filter_map(|(name, route)| Some((bare(name)?, route)))
+    {
+        let mut after = None;
+        loop {
+            let migrate = Migrate {
+                name: name.clone(),
+                to: route.to,
+                plans: Vec::new(),
+                after,
+            };
+            match world.apply_entry(vec![Command::Migrate(migrate)])?.pop() {
+                Some(Applied::Migrated(Migrated {
+                    next: next @ Some(_),
+                    ..
+                })) => after = next,
+                _ => break,
+            }
+        }
+    }
+    world.settle()
+}
+
+/// Applies the commands of the real deploy.
+fn deploy(world: &mut World, scripts: &Scripts) -> Result<(), SandboxError> {
+    let change = &scripts.change;
+    for (name, route) in change
+        .routes
+        .iter()
+        .filter_map(|(name, route)| Some((bare(name)?, route.clone())))
+    {
+        world.apply_entry(vec![Command::Offer(Offer {
+            name,
+            route,
+            precedes_activation: true,
+        })])?;
+    }
+    activate(world, &change.activated)?;
+    for (worker, name) in change
+        .loops
+        .iter()
+        .filter_map(|name| Some((name, bare(name)?)))
+    {
+        let plans = Vec::from_iter(change.plans.iter().filter(|((it, _), _)| it == worker));
+        if let Some((_, first)) = plans.first() {
+            world.apply_entry(vec![Command::Migrate(Migrate {
+                to: ProgramId(first.to().0),
+                plans: plans
+                    .iter()
+                    .map(|((_, from), plan)| (*from, plan.encode().into()))
+                    .collect(),
+                after: Some(name.clone()),
+                name,
+            })])?;
+        }
+    }
+    sweep(world, scripts)
+}
+
+impl Worlds {
+    pub(super) fn new(
+        scripts: &Scripts,
+        instances: &[SampledInstance],
+        settings: Settings,
+        director: Arc<Director>,
+    ) -> Result<Worlds, SandboxError> {
+        let runs = Arc::new(Runs::supervised_by(Arc::clone(&director) as _));
+        let engine: Arc<dyn Engine> = Arc::new(RecordedEngine(Arc::clone(&runs)));
+        let mut old = Sandbox::with_engine(
+            settings,
+            Answers(Arc::clone(&director)),
+            Arc::clone(&engine),
+        )?;
+        for program in scripts.change.programs.values() {
+            director.observe(program);
+            old.deploy(program, &[])?;
+        }
+        for instance in instances {
+            restore(&mut old, &runs, scripts, instance)?;
+        }
+        activate(&mut old, &scripts.change.deployed)?;
+        let mut mixed = old.duplicate(Answers(Arc::clone(&director)), engine)?;
+        deploy(&mut mixed, scripts)?;
+        let mut worlds = Worlds {
+            old,
+            mixed,
+            holders: Vec::new(),
+            new: OnceCell::new(),
+            director,
+            runs,
+        };
+        for instance in instances {
+            worlds.add_holder(scripts, instance)?;
+        }
+        Ok(worlds)
+    }
+
+    pub(super) fn add(
+        &mut self,
+        scripts: &Scripts,
+        instance: &SampledInstance,
+    ) -> Result<(), SandboxError> {
+        if let Some(program) = scripts.program(instance.view.program) {
+            self.director.observe(program);
+            for world in [&mut self.old, &mut self.mixed] {
+                world.deploy(program, &[])?;
+                restore(world, &self.runs, scripts, instance)?;
+            }
+        }
+        sweep(&mut self.mixed, scripts)?;
+        self.new.take();
+        self.add_holder(scripts, instance)
+    }
+
+    fn add_holder(
+        &mut self,
+        scripts: &Scripts,
+        instance: &SampledInstance,
+    ) -> Result<(), SandboxError> {
+        if let Some(address) = local(&instance.view.address)
+            && let Some((view, run)) = self.run_of(&self.mixed, &address)?
+            && let Some(program) = scripts.program(view.program)
+        {
+            let before = self.run_of(&self.old, &address)?.and_then(|(view, run)| {
+                Some(run.changed_module_variables(scripts.program(view.program)?))
+            });
+            let after = run.changed_module_variables(program);
+            self.holders.push(Holder {
+                reset: before
+                    .into_iter()
+                    .flatten()
+                    .filter(|it| !after.contains(it))
+                    .collect(),
+                is_moved: scripts.is_new(view.program)
+                    || scripts.change.loops.contains(address.name()),
+                records: run.records(program, &self.director.choices),
+                program: view.program,
+                address,
+            });
+        }
+        Ok(())
+    }
+
+    fn run_of(
+        &self,
+        world: &World,
+        address: &Address,
+    ) -> Result<Option<(InstanceView, Worker)>, SandboxError> {
+        let Some(view) = query::instance(world.state(), address).map_err(unreadable)? else {
+            return Ok(None);
+        };
+        let run = self
+            .director
+            .program(view.program)
+            .map(|program| query::run(&program, &view));
+        Ok(run
+            .transpose()
+            .map_err(unreadable)?
+            .flatten()
+            .map(|run| (view, run)))
+    }
+
+    fn copy(&self, world: &World) -> Result<World, SandboxError> {
+        let engine = Arc::new(RecordedEngine(Arc::clone(&self.runs)));
+        world.duplicate(Answers(Arc::clone(&self.director)), engine)
+    }
+
+    /// Plays a scene in a copy of a world.
+    pub(super) fn play(&self, base: &World, scene: &Scene) -> Result<Outcome, SandboxError> {
+        let mut world = self.copy(base)?;
+        let instance = scene.instance.to_string();
+        let timers = query::links(world.state(), &scene.instance)
+            .map_err(unreadable)?
+            .timers;
+        self.director
+            .begin(std::ptr::eq(base, &raw const self.old), &instance, timers);
+        self.read(&world, &scene.instance)?;
+        for message in self.cues(&world, scene)? {
+            world.inject(message)?;
+        }
+        while let Some(due_ms) = self.director.next_due_ms() {
+            world.advance(
+                due_ms
+                    .saturating_sub(world.settings.now_ms)
+                    .max(world.clock_ms),
+            )?;
+            self.director.forget_timers(due_ms);
+        }
+        let instances = self.director.instances();
+        for address in instances
+            .iter()
+            .filter_map(|it| Address::parse(Namespace::default(), it).ok())
+        {
+            self.read(&world, &address)?;
+        }
+        Ok(self.director.end())
+    }
+
+    fn cues(&self, world: &World, scene: &Scene) -> Result<Vec<InjectedMessage>, SandboxError> {
+        let message = |from, body, intent| InjectedMessage {
+            to: scene.instance.clone(),
+            from,
+            body,
+            intent,
+        };
+        if let Cue::Waiting(body) | Cue::Borrowed(body) = &scene.cue {
+            return Ok(vec![message(None, body.clone(), Intent::CLIENT_CALL)]);
+        }
+        let run = self.run_of(world, &scene.instance)?;
+        let requests = run.map(|(_, run)| run.requests()).unwrap_or_default();
+        let to_services = requests.into_iter().filter(|(_, to)| to.key.is_none());
+        Ok(to_services
+            .map(|(call, to)| message(bare(&to.name), invented(&to.name), Intent::Reply(call)))
+            .collect())
+    }
+
+    fn read(&self, world: &World, address: &Address) -> Result<(), SandboxError> {
+        if let Some((view, run)) = self.run_of(world, address)? {
+            let context = QueryContext {
+                reader: QueryReader::Worker,
+                now_ms: world.shard_ms(),
+                limits: &world.settings.limits,
+                semantics: world.settings.semantics,
+            };
+            self.director.read(&run, view.program, &context);
+        }
+        Ok(())
+    }
+
+    /// Plays a scene in the world New.
+    pub(super) fn play_migrated(
+        &self,
+        scripts: &Scripts,
+        scene: &Scene,
+    ) -> Result<Outcome, SandboxError> {
+        if let Some(new) = self.new.get() {
+            return self.play(new, scene);
+        }
+        let new = self.migrated(scripts)?;
+        self.play(self.new.get_or_init(|| new), scene)
+    }
+
+    /// The copies have no history, so a run takes its plan without the usual checks. One that cannot stays as it is.
+    fn migrated(&self, scripts: &Scripts) -> Result<World, SandboxError> {
+        let mut world = self.copy(&self.mixed)?;
+        for Holder {
+            address, program, ..
+        } in &self.holders
+        {
+            if let Some(plan) = scripts
+                .change
+                .plans
+                .get(&(address.name().to_owned(), *program))
+                && let Some(view) =
+                    query::instance_without_snapshot(world.state(), address).map_err(unreadable)?
+            {
+                world.apply_checked(MigrateChecked {
+                    name: address.without_key(),
+                    to: ProgramId(plan.to().0),
+                    plans: vec![(*program, plan.encode().into())],
+                    runs: vec![CheckedRun {
+                        address: address.clone(),
+                        run: view.run,
+                        program: *program,
+                        verdict: Verdict::Planned.encode().into(),
+                    }],
+                })?;
+            }
+        }
+        Ok(world)
+    }
+}
+
+fn restore(
+    world: &mut World,
+    runs: &Runs,
+    scripts: &Scripts,
+    instance: &SampledInstance,
+) -> Result<(), SandboxError> {
+    let view = &instance.view;
+    if let Some(program) = scripts.program(view.program)
+        && let Some(run) = query::run(program, view).map_err(unreadable)?
+        && let Some((address, snapshot)) = local(&view.address).zip(view.snapshot.clone())
+    {
+        // An overdue timer must not fire before its scene.
+        let earliest_ms = world.shard_ms() + 1;
+        let timers = instance
+            .timers
+            .iter()
+            .map(|&(timer, due_ms)| Effect::SetTimer {
+                timer,
+                at_ms: due_ms.max(earliest_ms),
+            });
+        runs.restore_at_start(&run, snapshot, timers.collect());
+        world.start(program, &address, Data::Undefined)?;
+    }
+    world.settle()
+}

@@ -1,0 +1,331 @@
+//! Rehearses a deploy on this node: collects the sample and the plans, and runs [`sandbox::rehearsal`] within a time limit.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use cluster::ProgramId;
+use futures::future::try_join_all;
+use sandbox::rehearsal::{
+    Change, Progress, Rehearsal, Report, Sample, SampleRequest, retired_choices,
+};
+use sandbox::{SandboxError, Settings};
+use tokio::time::{Instant, timeout_at};
+use transport::{Address, Namespace};
+
+use super::Moves;
+use crate::deployment::Deployment;
+use crate::deployment::migrate::MigrationOptions;
+use crate::gateway::GatewayError;
+use crate::gateway::queries::rehearsal::TakeSample;
+
+/// The time after which no further turn begins. The rest of five seconds is for the last one and the report. An unoptimized
+/// build needs ten times as long to reach as much.
+const TIME_MAX: Duration = Duration::from_millis(if cfg!(debug_assertions) {
+    45_000
+} else {
+    4_500
+});
+/// The number of findings and of functions that are listed.
+const LISTED_MAX: usize = 8;
+
+/// The result of a rehearsal, as lines for the user.
+#[derive(Default)]
+pub(crate) struct Rehearsed {
+    /// The reasons to refuse the deploy.
+    pub(crate) findings: Vec<String>,
+    /// What it has not tried.
+    pub(crate) gaps: Vec<String>,
+}
+
+impl From<Report> for Rehearsed {
+    fn from(report: Report) -> Rehearsed {
+        let mut gaps = Vec::new();
+        if report.unplayed > 0 {
+            gaps.push(format!(
+                "the rehearsal has run out of time, with {} of its scenes left",
+                report.unplayed
+            ));
+        }
+        if !report.unreached.is_empty() {
+            let (listed, others) = report
+                .unreached
+                .split_at(report.unreached.len().min(LISTED_MAX));
+            let others = if others.is_empty() {
+                String::new()
+            } else {
+                format!(" and {} more", others.len())
+            };
+            gaps.push(format!(
+                "the rehearsal has not reached the changes in `{}`{others}",
+                listed.join("`, `")
+            ));
+        }
+        let findings = report
+            .findings
+            .iter()
+            .take(LISTED_MAX)
+            .map(ToString::to_string);
+        Rehearsed {
+            findings: findings.collect(),
+            gaps,
+        }
+    }
+}
+
+/// Sets a flag when it is dropped, so that the work on another thread also ends if the request does.
+struct Abort(Arc<AtomicBool>);
+
+impl Drop for Abort {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+enum Failure {
+    Cluster(GatewayError),
+    /// The rehearsal itself has failed, which must not prevent every deploy.
+    Own(String),
+}
+
+impl From<GatewayError> for Failure {
+    fn from(error: GatewayError) -> Failure {
+        Failure::Cluster(error)
+    }
+}
+
+/// Runs work on a blocking thread, and aborts it at the deadline.
+async fn until<T: Send + 'static>(
+    deadline: Instant,
+    abort: &Abort,
+    work: impl FnOnce() -> Result<T, SandboxError> + Send + 'static,
+) -> Result<T, Failure> {
+    let mut task = tokio::task::spawn_blocking(work);
+    let result = match timeout_at(deadline, &mut task).await {
+        Ok(result) => result,
+        Err(_) => {
+            abort.0.store(true, Ordering::Relaxed);
+            task.await
+        }
+    };
+    let result = result.map_err(|error| Failure::Own(error.to_string()))?;
+    result.map_err(|error| Failure::Own(error.to_string()))
+}
+
+impl Deployment {
+    /// Runs the moves on copies of the instances. If the deploy `migrates`, the migration checks the waiting runs instead.
+    ///
+    /// # Errors
+    /// If a shard has no leader in time.
+    pub(crate) async fn rehearse(
+        &self,
+        namespace: &Namespace,
+        moves: &Moves,
+        migrates: bool,
+    ) -> Result<Rehearsed, GatewayError> {
+        match Box::pin(self.try_rehearsal(namespace, moves, migrates)).await {
+            Ok(report) => Ok(report.into()),
+            Err(Failure::Cluster(error)) => Err(error),
+            Err(Failure::Own(reason)) => {
+                tracing::warn!(reason, "the rehearsal of a deploy has failed");
+                let gaps = vec![format!("the deploy could not be rehearsed: {reason}")];
+                Ok(Rehearsed {
+                    gaps,
+                    ..Rehearsed::default()
+                })
+            }
+        }
+    }
+
+    async fn try_rehearsal(
+        &self,
+        namespace: &Namespace,
+        moves: &Moves,
+        migrates: bool,
+    ) -> Result<Report, Failure> {
+        let (deadline, abort) = (Instant::now() + TIME_MAX, Abort(Arc::default()));
+        let Some(mut change) = self.change_of(namespace, moves).await? else {
+            return Ok(Report::default());
+        };
+        let pairs = change
+            .activated
+            .iter()
+            .filter_map(|(name, new)| Some((*change.deployed.get(name)?, *new)));
+        let pairs = Vec::from_iter(
+            BTreeSet::from_iter(pairs)
+                .iter()
+                .map(|(old, new)| [old, new].map(|id| Arc::clone(&change.programs[id]))),
+        );
+        let choices = until(deadline, &abort, move || {
+            Ok(pairs
+                .iter()
+                .flat_map(|[old, new]| retired_choices(old, new))
+                .collect())
+        });
+        let mut request = SampleRequest {
+            namespace: namespace.clone(),
+            changed: change.activated.keys().cloned().collect(),
+            choices: choices.await?,
+            instances: Vec::new(),
+        };
+        let reads = self
+            .gateway
+            .shards()
+            .into_iter()
+            .map(|shard| self.gateway.read(shard, TakeSample(request.clone())));
+        let mut sample = Sample::merge(try_join_all(reads).await?);
+        let workflows = moves
+            .0
+            .iter()
+            .filter(|it| migrates && !it.follower.is_actor());
+        let migrated = BTreeSet::from_iter(workflows.map(|it| it.follower.name.name().to_owned()));
+        sample
+            .instances
+            .retain(|it| !migrated.contains(&it.view.worker));
+        if sample.is_empty() {
+            return Ok(Report::default());
+        }
+        self.complete_change(&mut change, namespace, moves, &sample)
+            .await?;
+        let settings = Settings {
+            now_ms: self.gateway.now_ms(),
+            limits: self.gateway.limits().clone(),
+            semantics: self.gateway.system().semantics,
+            ..Settings::default()
+        };
+        let is_aborted = Arc::clone(&abort.0);
+        let mut rehearsal = until(deadline, &abort, move || {
+            Rehearsal::new(change, &sample, settings, is_aborted)
+        })
+        .await?;
+        let mut called = Vec::new();
+        loop {
+            let play = move || {
+                for (instance, program) in called {
+                    rehearsal.add(&instance, program)?;
+                }
+                Ok((rehearsal.play()?, rehearsal))
+            };
+            let (progress, continued) = until(deadline, &abort, play).await?;
+            let Progress::Needs(addresses) = progress else {
+                return until(deadline, &abort, || Ok(continued.finish())).await;
+            };
+            (rehearsal, called) = (continued, Vec::new());
+            for address in addresses.iter().filter(|it| !migrated.contains(it.name())) {
+                let address = Address::new(namespace.clone(), address.name(), address.key())
+                    .map_err(GatewayError::from)?;
+                request.instances = vec![address.clone()];
+                let part = self.gateway.read(
+                    self.gateway.shard_of(&address)?,
+                    TakeSample(request.clone()),
+                );
+                for instance in part.await?.instances {
+                    let program = self
+                        .gateway
+                        .program(instance.view.program, &address)
+                        .await?;
+                    called.push((instance, program));
+                }
+            }
+        }
+    }
+
+    /// Returns the names that a deploy changes with their programs, or `None` if it replaces none.
+    async fn change_of(
+        &self,
+        namespace: &Namespace,
+        moves: &Moves,
+    ) -> Result<Option<Change>, GatewayError> {
+        let mut change = Change::default();
+        let deployed = std::collections::BTreeMap::from_iter(self.gateway.names(namespace));
+        for follower in moves.0.iter().map(|it| &it.follower) {
+            let (name, new) = (follower.name.name(), follower.program_id());
+            if follower.activations.contains_key(name) && deployed.get(name) != Some(&new) {
+                change.activated.insert(name.to_owned(), new);
+                change.programs.insert(new, Arc::clone(&follower.program));
+                if let Some(old) = deployed.get(name) {
+                    change.deployed.insert(name.to_owned(), *old);
+                    self.add_program(&mut change, *old, &follower.name).await?;
+                }
+            }
+        }
+        Ok((!change.deployed.is_empty()).then_some(change))
+    }
+
+    async fn add_program(
+        &self,
+        change: &mut Change,
+        id: ProgramId,
+        of: &Address,
+    ) -> Result<(), GatewayError> {
+        if !change.programs.contains_key(&id) {
+            change
+                .programs
+                .insert(id, self.gateway.program(id, of).await?);
+        }
+        Ok(())
+    }
+
+    /// Adds the routes and the plans that a sample needs, and the deployed workers that it can call.
+    async fn complete_change(
+        &self,
+        change: &mut Change,
+        namespace: &Namespace,
+        moves: &Moves,
+        sample: &Sample,
+    ) -> Result<(), GatewayError> {
+        for instance in &sample.instances {
+            self.add_program(change, instance.view.program, &instance.view.address)
+                .await?;
+        }
+        for each in &moves.0 {
+            let (follower, name) = (&each.follower, each.follower.name.name());
+            change
+                .programs
+                .insert(follower.program_id(), Arc::clone(&follower.program));
+            if let Some(route) = each
+                .route
+                .as_ref()
+                .map(super::PlannedRoute::route)
+                .filter(|it| !it.hops.is_empty())
+            {
+                for hop in &route.hops {
+                    self.add_program(change, hop.to, &follower.name).await?;
+                    self.add_program(change, hop.from, &follower.name).await?;
+                }
+                change.routes.insert(name.to_owned(), route.clone());
+            } else if !follower.is_actor() {
+                let runs = sample.instances.iter().filter(|it| it.view.worker == name);
+                for id in BTreeSet::from_iter(runs.map(|it| it.view.program)) {
+                    if let Some(old) = self.predecessor(follower, id).await?
+                        && let Ok(path) = self
+                            .plan_path(follower, &old, &MigrationOptions::default())
+                            .await
+                    {
+                        change.plans.insert((name.to_owned(), id), path.plan);
+                        if each.is_loop
+                            && !compiler::call_sites(&old)
+                                .upgrades
+                                .is_disjoint(&old.possible_calls(name))
+                        {
+                            change.loops.insert(name.to_owned());
+                        }
+                    }
+                }
+            }
+        }
+        let mut others = self.gateway.names(namespace);
+        let is_used = |change: &Change, name: &str| {
+            let mut programs = change.programs.values();
+            programs.any(|it| it.worker(name).is_some() || it.names_used().any(|used| used == name))
+        };
+        while let Some(at) = others.iter().position(|(name, _)| is_used(change, name)) {
+            let (name, id) = others.swap_remove(at);
+            self.add_program(change, id, &Address::bare(namespace.clone(), &name)?)
+                .await?;
+            change.deployed.insert(name, id);
+        }
+        Ok(())
+    }
+}
