@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use transport::Address;
+use transport::{Address, MessageId};
 
 use super::instances::{history, summary};
 use crate::keys::{QueryError, decode, erasures};
@@ -16,6 +16,10 @@ use crate::store::{StateRead, prefix_end};
 pub struct ContactPage {
     /// The children.
     pub children: BTreeSet<Address>,
+    /// The workflows that it has asked to start, each with the id of that request. They are also recipients.
+    pub starts: Vec<(Address, MessageId)>,
+    /// The input of the first step, by which the starter of a workflow is known.
+    pub first_input: Option<MessageId>,
     /// The instances that it has called, sent to or answered. They can include children.
     pub recipients: BTreeSet<Address>,
     /// Whether others may be missing, because steps were removed or did not record all their calls.
@@ -37,6 +41,7 @@ pub fn contacts(
     let next = steps.last().map(|(number, _)| number + 1);
     let mut page = ContactPage {
         is_partial: record.history_first > 1,
+        first_input: steps.first().map(|(_, step)| step.stamp.id),
         next: next.filter(|next| *next <= record.step),
         ..ContactPage::default()
     };
@@ -50,7 +55,7 @@ pub fn contacts(
     Ok(page)
 }
 
-/// Instances whose history has a one-way message or a subscribed value from given senders.
+/// Instances whose history has a one-way message, a reply or a subscribed value from given senders.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecipientPage {
     /// The instances, except reactive functions.
@@ -108,6 +113,10 @@ impl ContactPage {
             match fact {
                 Fact::Call(call) => {
                     let target = Address::parse(owner.namespace().clone(), &call.target).ok();
+                    if call.request.method().as_deref() == Some(vm::reserved::START) {
+                        self.starts
+                            .extend(target.clone().map(|it| (it, call.message)));
+                    }
                     match call.request {
                         RecordedRequest::Child(_) => self.children.extend(target),
                         _ => self.recipients.extend(target),

@@ -147,6 +147,10 @@ pub struct StartBatch {
     /// With a decision: whether the runs keep their programs, instead of migrating to the deployed one. Default: false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_program: bool,
+    /// For `erase`: whether to also erase the descendants, and the history of the recipients. Without it, an instance that has any
+    /// counts as a failure, and remains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<bool>,
 }
 
 impl StartBatch {
@@ -161,6 +165,7 @@ impl StartBatch {
             dry_run: false,
             decision: None,
             renew_keys: false,
+            copies: None,
             keep_program: false,
         }
     }

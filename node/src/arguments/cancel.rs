@@ -16,7 +16,7 @@ pub struct CancelArguments {
     /// until the run has ended, except with --all
     #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub within: Option<u64>,
-    /// Do not ask before discarding the state of a daemon
+    /// Do not ask before --all, or before discarding the state of a daemon
     #[arg(long)]
     pub yes: bool,
 }

@@ -43,9 +43,15 @@ pub struct BatchArguments {
     /// Instances as `NAME/KEY`, instead of a filter
     #[arg(value_name = "INSTANCE", group = "target", conflicts_with_all = ["worker", "status", "labels", "since", "before", "key_prefix", "program", "code", "problem"])]
     pub instances: Vec<String>,
-    /// Do not ask before `kill`, `restart` or `erase`
+    /// Do not ask before `cancel`, `kill`, `restart` or `erase`
     #[arg(long)]
     pub yes: bool,
+    /// With `erase`: also erase their descendants, and the history of their recipients
+    #[arg(long)]
+    pub copies: bool,
+    /// With `erase`: erase an instance although its children or recipients keep its data
+    #[arg(long, conflicts_with = "copies")]
+    pub keep_copies: bool,
     /// Select only instances of this worker
     #[arg(long, value_name = "NAME", group = "target")]
     pub worker: Option<String>,

@@ -114,12 +114,20 @@ def test_an_expired_key_is_ignored_behind_a_backlog(engine):
     assert deliver(engine, "l", isolation_level="serializable") == 13
 
 
-@pytest.mark.parametrize("end", [lambda it: it.commit(), lambda it: [it.execute(text("ROLLBACK")), insert(it)][1]])
-def test_a_function_that_ends_the_transaction_fails(engine, end):
+def test_a_function_that_rolls_back_is_refused(engine):
     for _ in range(2):
         with pytest.raises(troupe.FinalError, match="by itself"):
-            deliver(engine, work=end)
+            deliver(engine, work=lambda it: [it.execute(text("ROLLBACK")), insert(it)][1])
     assert count(engine) == 0
+
+
+@pytest.mark.parametrize("commit", [lambda it: it.commit(), lambda it: it.execute(text("COMMIT")).close()])
+def test_a_function_that_commits_writes_once_and_does_not_count_as_refused(engine, commit):
+    for _ in range(2):
+        with pytest.raises(troupe.TroupeError, match="by itself") as raised:
+            deliver(engine, work=lambda it: [insert(it), commit(it)])
+        assert not isinstance(raised.value, troupe.FinalError)
+    assert count(engine) == 1
 
 
 def test_engines_without_separate_transactions_are_refused(engine):

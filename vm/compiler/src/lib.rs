@@ -42,6 +42,7 @@ pub use deploy_checks::{
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use hosts::declared_hosts;
 pub use labels::label_names;
+pub use modules::unique_keys::UniqueKeys;
 pub use modules::{FileError, Files, Rejected};
 pub use modules::{Host, Hosts};
 pub use runtime::{LinkedFiles, link};

@@ -1,6 +1,6 @@
 // Describes the contents of a request.
 
-import { misuse } from "./errors.ts";
+import { coded, mark, suspendTurn } from "./errors.ts";
 import type { CallOptions, Message, Outgoing } from "./records.ts";
 import { scheduler } from "./tasks.ts";
 
@@ -132,7 +132,12 @@ export function describeHttp(
   const key = keyHeader === undefined ? "" : String(headers[keyHeader]);
   const isRead = READS.includes(method);
   const drawer = key === "" ? undefined : isKnownKey(key) ? "package" : scheduler("drawerOf", key);
-  if (drawer === "script" && !isRead) misuse("W0045", `the header \`${keyHeader}\` ${RANDOM_KEY}`);
+  if (drawer === "script" && !isRead) {
+    const error = mark(coded(new TypeError(`the header \`${keyHeader}\` ${RANDOM_KEY}`), "W0045"), "bug");
+    // A `catch` would take the refusal for a failure of the request.
+    suspendTurn(error);
+    throw error;
+  }
   const libraryKey = drawer === "package" ? key : undefined;
   const outgoing: Outgoing = { type: "http", kind, text: "", isRead, message, options, keyHeader, libraryKey, send };
   // The script cannot change the message of `fetch`, but may change one of its own.

@@ -45,6 +45,9 @@ impl Plan {
             Blocker::MovedStep(_) => {
                 "let these runs finish on their program; if the step should run again, give it another name"
             }
+            Blocker::MovedIntoStep(_) => {
+                "migrate these runs after that step has finished, or deploy the move without other changes"
+            }
             Blocker::Outdated(_) => {
                 "convert such values with a new `version` and `migrate`; if the new code handles them, use --accept shape"
             }

@@ -397,9 +397,10 @@ impl Records {
 }
 
 /// Returns the key by which an erasure of a step's sender finds the step. A sender's own history names those that reply
-/// to it, but not its subscribers, and not always the receivers of one-way messages.
+/// to it, but not its subscribers, the readers of its result, or all receivers of its one-way messages.
 fn delivery_key(record: &InstanceRecord, step: u64, input: &TurnInput) -> Option<Vec<u8>> {
     let (TurnInput::SourceUpdate { from, .. }
+    | TurnInput::Reply { from, .. }
     | TurnInput::Message {
         from, call: None, ..
     }) = input

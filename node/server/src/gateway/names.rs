@@ -195,7 +195,7 @@ impl Gateway {
         let expired = self.expired_status(address).await.ok().flatten();
         let hint = match serving {
             _ if let Some(status) = expired => format!(
-                "its last run has ended as {}, and its data has expired; the option `retention` keeps it longer",
+                "its last run has ended as {}, and its data has expired; the option `retention` keeps it longer, and its children and recipients have their own",
                 status.as_str()
             ),
             None => match self.guess(address) {

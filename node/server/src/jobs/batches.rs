@@ -18,6 +18,7 @@ use transport::{Address, Namespace};
 use vm::Semantics;
 
 use super::checkpoint::{Checkpoints, Progress, is_running, unless_cancelled};
+use super::copies::CopiesRule;
 use super::selection::{self, Purpose, Selected};
 use super::{CONCURRENT, Jobs, is_transient, view};
 use crate::administration::Administration;
@@ -38,6 +39,8 @@ pub(super) struct Request {
     dry_run: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     decision: Option<GroupDecision>,
+    #[serde(default)]
+    copies: CopiesRule,
 }
 
 fn purpose_of(action: BatchAction, decision: Option<&GroupDecision>) -> Purpose {
@@ -74,6 +77,10 @@ impl Jobs {
         if feature.is_some_and(|feature| !self.gateway.supports(feature)) {
             return Err(self.gateway.upgrade_in_progress());
         }
+        if start.copies.is_some() && start.action != BatchAction::Erase {
+            let detail = "`copies` applies only to the action `erase`";
+            return Err(GatewayError::BadRequest(detail.to_owned()));
+        }
         let decision = self.decision_of(&start)?;
         let purpose = purpose_of(start.action, decision.as_ref());
         let (filter, selection) = match (start.filter, start.instances.is_empty(), start.selection)
@@ -103,6 +110,11 @@ impl Jobs {
             filter,
             dry_run: start.dry_run,
             decision,
+            copies: match start.copies {
+                Some(true) => CopiesRule::Erase,
+                Some(false) => CopiesRule::Keep,
+                None => CopiesRule::Refuse,
+            },
         });
         let job = self.start((namespace, client), &request, selection).await?;
         self.batch(namespace, &job.definition.id.to_string()).await

@@ -5,6 +5,7 @@
 
 mod batches;
 mod checkpoint;
+mod copies;
 mod decisions;
 mod erasure;
 mod migrations;

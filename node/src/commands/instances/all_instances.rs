@@ -35,11 +35,13 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
         Client::new(&arguments.instance.client),
         &arguments.instance.instance,
     );
-    if !arguments.yes && is_daemon_tree(&client, name) {
-        confirmation::ask(
-            &format!("this discards the state of all instances of the daemon {name}"),
-            "`troupe pause --all` stops them without a loss",
-        )?;
+    if !arguments.yes {
+        let consequence = if is_daemon_tree(&client, name) {
+            format!("this discards the state of all instances of the daemon {name}")
+        } else {
+            format!("this cancels all work of {name}, and undoes its steps")
+        };
+        confirmation::ask(&consequence, "`troupe pause --all` stops it without a loss")?;
     }
     explain_fields(&client, name);
     post(&arguments.instance, &route, |_| {

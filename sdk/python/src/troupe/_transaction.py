@@ -68,6 +68,7 @@ _PRUNE = (
         WHERE result IS DISTINCT FROM '{_EXPIRED}' AND {_IS_DUE}""",
     f"DELETE FROM troupe.transactions WHERE result = '{_EXPIRED}' AND {_IS_DUE}",
 )
+_READ_IN_SQLITE = "SELECT result FROM troupe_transactions WHERE key = ?"
 _LATE = "the transaction has ended; await every statement in its function"
 _AUTOCOMMIT = "the database connection is not in a transaction; turn AUTOCOMMIT off"
 _ENDED_EARLY = "the function of the transaction committed or rolled back by itself, so its writes may be incomplete"
@@ -136,7 +137,9 @@ def _once(database: Any, handle: Any, record: _Record, work: Callable[[Any], obj
         _execute(database, handle, text)
     for claim in record.claims:
         if _first_row(database, handle, claim) is not None:
-            result = record.staged(_first_row(database, handle, record.stage(work(handle))))
+            if (row := _first_row(database, handle, record.stage(work(handle)))) is None:
+                return record.ended_early(_first_row(database, handle, record.read))
+            result = record.staged(row)
             _execute(database, handle, record.save)
             return result
         if (row := _first_row(database, handle, record.read)) is not None:
@@ -153,7 +156,9 @@ async def _once_async(database: Any, handle: Any, record: _Record, work: Callabl
         await _execute(database, handle, text)
     for claim in record.claims:
         if await _first_row_async(database, handle, claim) is not None:
-            result = record.staged(await _first_row_async(database, handle, record.stage(await work(handle))))
+            if (row := await _first_row_async(database, handle, record.stage(await work(handle)))) is None:
+                return record.ended_early(await _first_row_async(database, handle, record.read))
+            result = record.staged(row)
             await _execute(database, handle, record.save)
             return result
         if (row := await _first_row_async(database, handle, record.read)) is not None:
@@ -217,14 +222,19 @@ class _Record:
             set_config('troupe.result', {_literal(self._result)}, true) IS NULL WHERE {_IN_TRANSACTION}"""
 
     def staged(self, row: Any) -> Any:
-        if row is None:
-            raise FinalError(_ENDED_EARLY, status=422)
         self.confirmation = f"SELECT txid_status({row[0]})"
         return decode(self._result)
 
+    def ended_early(self, row: Any) -> Any:
+        """Handles a function that has ended the transaction. The request's row remains only after a commit."""
+        if row is None:
+            raise FinalError(_ENDED_EARLY, status=422)
+        return self.stored(row)
+
     def stored(self, row: Any) -> Any:
         if (result := row[0]) is None:
-            raise FinalError(_ENDED_EARLY, status=422)
+            advice = "check them, and answer the call with `troupe calls answer`"
+            raise TroupeError(f"{_ENDED_EARLY}; {advice}", code="E-setting")
         if result == _EXPIRED:
             # A final error would count as a refusal, and the caller would assume that nothing was written.
             problem = "this request has committed its transaction before, but the result has expired"
@@ -324,7 +334,7 @@ def _claim_in_sqlite(handle: Any, record: _Record) -> Any:
     execute(f"DELETE FROM troupe_transactions WHERE result = '{_EXPIRED}' AND {due}", parameters)
     if not connection.connection.driver_connection.in_transaction:
         raise RuntimeError(_AUTOCOMMIT)
-    row = execute("SELECT result FROM troupe_transactions WHERE key = ?", (record.key,)).first()
+    row = execute(_READ_IN_SQLITE, (record.key,)).first()
     if row is None:
         execute("INSERT INTO troupe_transactions VALUES (?, NULL, ?)", (record.key, now_ms + record.retention_ms))
         # A savepoint ends with its transaction, which reveals a function that commits or rolls back.
@@ -335,14 +345,15 @@ def _claim_in_sqlite(handle: Any, record: _Record) -> Any:
 def _save_in_sqlite(handle: Any, record: _Record, result: object) -> Any:
     data = _serialized(result)
     if not handle.in_transaction():
-        raise FinalError(_ENDED_EARLY, status=422)
+        # The handle cannot tell any more whether it has committed.
+        return record.stored((None,))
     execute = _connection(handle).exec_driver_sql
     try:
         execute("RELEASE troupe_transaction")
     except importlib.import_module("sqlalchemy.exc").OperationalError as error:
         if "no such savepoint" not in str(error):
             raise
-        raise FinalError(_ENDED_EARLY, status=422) from error
+        return record.ended_early(execute(_READ_IN_SQLITE, (record.key,)).first())
     execute("UPDATE troupe_transactions SET result = ? WHERE key = ?", (data.decode(), record.key))
     return decode(data)
 

@@ -233,7 +233,7 @@ async function commit(driver: Driver, statements: Statements, work: (handle: unk
     outcome = await once(query, statements, () => work(handle));
   });
   // Knex resolves as soon as the function calls `commit` or `rollback`.
-  if (hasStarted && !outcome) endedEarly();
+  if (hasStarted && !outcome) endedEarly(await driver.query(statements.read));
   if (!outcome?.transactionId) return outcome;
   // The COMMIT of an aborted transaction rolls back without an error.
   const status = await driver.query(`SELECT txid_status(${outcome.transactionId})`);
@@ -247,12 +247,12 @@ async function once(query: Query, statements: Statements, work: () => Promise<st
   for (const claim of statements.claims) {
     if ((await query(claim)) !== undefined) {
       const result = await work();
-      const transactionId = (await query(statements.stage(result))) ?? endedEarly();
+      const transactionId = (await query(statements.stage(result))) ?? endedEarly(await query(statements.read));
       await query(statements.save);
       return { result, transactionId };
     }
     const stored = await query(statements.read);
-    if (stored !== undefined) return { result: stored ?? endedEarly() };
+    if (stored !== undefined) return { result: stored ?? endedEarly(stored) };
   }
   throw new TroupeError("E-setting", "the database connection is not in a transaction");
 }
@@ -270,8 +270,11 @@ function expired(key: string): TroupeError {
   return new TroupeError("E-result-expired", `this request has committed its transaction before, but the result has expired; ${advice}`);
 }
 
-function endedEarly(): never {
-  throw new FinalError("the function of `transaction` committed or rolled back by itself, so its writes may be incomplete", { status: 422 });
+/** `stored` is the result in the request's row. A row without one shows that the function has committed, which is no refusal. */
+function endedEarly(stored: unknown): never {
+  const problem = "the function of `transaction` committed or rolled back by itself, so its writes may be incomplete";
+  if (stored === null) throw new TroupeError("E-setting", `${problem}; check them, and answer the call with \`troupe calls answer\``);
+  throw new FinalError(problem, { status: 422 });
 }
 
 function serialized(result: unknown, maxBytes?: number): string {

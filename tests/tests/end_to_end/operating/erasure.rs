@@ -216,6 +216,47 @@ fn subscribers_and_the_receivers_of_a_tree_are_recipients() {
     assert!(!recipients.into_iter().any(has_copy));
 }
 
+const LAB: &str = "
+import { resultOf, start, workflow } from 'troupe';
+export const Lab = workflow(async sample => sample);
+export const Reader = workflow(async key => (await resultOf(Lab, key)).length);
+export const Visit = workflow(async sample => { await start(Lab, sample.slice(0, 1), sample); });
+";
+
+#[test]
+fn started_workflows_and_the_readers_of_a_result_have_copies() {
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[("lab.js", LAB)]);
+    let url = cluster.nodes[0].url();
+    let run = |line: &str| troupe(&[Vec::from_iter(line.split(' ')), vec!["--url", &url]].concat());
+    let start = |worker: &str, key: &str, input: &str| {
+        run(&format!(
+            "start {worker} --key {key} --input \"{input}\" --wait outcome"
+        ))
+        .expect_code(0);
+    };
+    let has_copy = |it: &str| {
+        run(&format!("history {it} -o json"))
+            .stdout
+            .contains(ERASED)
+    };
+    start("Visit", "first", ERASED);
+    start("Visit", "second", ERASED);
+    start("Reader", "1", "Q");
+    assert!(has_copy("Lab/Q") && has_copy("Reader/1"));
+
+    let refused = run("batch erase Visit/first --yes").expect_code(1);
+    assert!((refused.stdout + &refused.stderr).contains("Lab/Q has a copy"));
+    // The second start has found the run of the first.
+    let second = run("erase Visit/second --dry-run -o json").json();
+    assert_eq!(second["recipients"], json!(["Lab/Q"]));
+
+    run("batch erase Visit/first --copies --yes").expect_code(0);
+    run("get Lab/Q").expect_code(1);
+    run("get Reader/1").expect_code(0);
+    assert!(!has_copy("Reader/1"));
+}
+
 #[test]
 fn a_restore_repeats_only_the_erasures_after_its_backup() {
     let mut cluster = Cluster::single(&Options::default());

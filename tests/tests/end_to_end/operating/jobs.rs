@@ -163,9 +163,11 @@ fn a_batch_acts_on_exactly_the_set_of_its_dry_run_and_reports_each_failure() {
         "Waiter/nobody",
         "E-unknown-instance",
     ]);
-    troupe(&["batch", "cancel", "--status", "paused", "--url", &url])
-        .expect_code(0)
-        .prints(&["3 succeeded"]);
+    troupe(&[
+        "batch", "cancel", "--yes", "--status", "paused", "--url", &url,
+    ])
+    .expect_code(0)
+    .prints(&["3 succeeded"]);
     troupe(&["jobs", "--url", &url])
         .expect_code(0)
         .prints(&["pause (dry run)", "completed"]);

@@ -18,6 +18,7 @@ const SCRIPT: &str = r#"import { actor, remote, step, workflow } from "troupe";
         console.log("got", issued.access_token);
         return issued.access_token;
       }
+      check() { throw new Error(`cannot use ${this.refresh}`); }
     });
     export const Report = workflow(async host => {
       const headers = { authorization: `Bearer ${await remote(Login, "shop").token(host)}` };
@@ -104,6 +105,11 @@ fn a_token_is_in_no_view_of_history_and_no_recording() {
     );
     assert_eq!(reply.body, format!("ya29.{ACCESS}"));
     check_recordings(&cluster);
+
+    let path = "/v1/workers/Login/instances/shop/messages?wait=turn";
+    node.post(path, &json!({ "type": "check" }));
+    let problems = node.get("/v1/problems").expect(200).text;
+    assert!(problems.contains("cannot use [secret]"), "{problems}");
 }
 
 fn check_recordings(cluster: &Cluster) {

@@ -20,6 +20,8 @@ fn a_restart_and_a_kill_change_nothing_without_consent() {
         "batch kill Ledger/1",
         "batch restart Order/7",
         "batch erase --worker Order",
+        "batch cancel --worker Order",
+        "cancel --all Order",
     ] {
         shop.troupe(command).expect_code(1).reports(&["--yes"]);
     }
@@ -93,6 +95,16 @@ fn a_label_is_sorted_by_its_type_and_found_by_its_text() {
     shop.troupe("batch pause --where cod=9000 --yes")
         .expect_code(1)
         .reports(&["did you mean `code`"]);
+    shop.call("Shop/01067 move 1067");
+    for (conditions, cause) in [
+        (r#"{"code":{"lt":"2027-01-01"}}"#, "is a number"),
+        (r#"{"code":{"in":["9000.0"]}}"#, "did you mean `code=9000`"),
+        (r#"{"code":{"gte":""}}"#, "is empty"),
+        (r#"{"code":{"gte":9500},"code":{"lt":20000}}"#, "duplicate"),
+    ] {
+        let refused = shop.troupe(&format!("list Shop --labels {conditions}"));
+        refused.expect_code(1).reports(&[cause]);
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod changed_requests;
 mod classes;
 mod functions;
 mod modules;
+mod moved_writes;
 mod random;
 mod replays;
 mod rollbacks;

@@ -20,7 +20,7 @@ mod sizes;
 #[cfg(test)]
 mod tests;
 mod tsconfig;
-mod unique_keys;
+pub(crate) mod unique_keys;
 
 use vm::codes;
 use vm::limits::BuildLimits;

@@ -9,16 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{Argument, AssignmentTarget, BindingPattern, Expression, ObjectExpression};
-use oxc_semantic::{NodeId, SymbolId};
-use oxc_span::GetSpan;
+use oxc_semantic::SymbolId;
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
+use super::callees::{
+    chain, defining_file, function_names, imported_name, last_name, parameter_position,
+};
 use super::file::{File, STEPS_MAX, bound};
 use super::program::Program;
 use crate::modules::{Package, Variables};
-use crate::syntax::required_specifier;
 
 /// Libraries implement these in JavaScript, so the runtime never sees their input.
 const HASH_FUNCTIONS: [&str; 5] = ["md5", "sha1", "sha256", "sha384", "sha512"];
@@ -34,7 +35,6 @@ const CONVERSIONS: [&str; 9] = [
     "toString",
     "trim",
 ];
-const DEFAULT_EXPORT: &str = "default";
 
 /// Something that holds a value. `package` is empty for the script's own files.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -225,33 +225,6 @@ fn property(package: &str, name: &str) -> Option<Holder> {
     })
 }
 
-fn last_name<'a>(callee: &Expression<'a>) -> Option<&'a str> {
-    match callee.get_inner_expression() {
-        Expression::Identifier(it) => Some(it.name.as_str()),
-        Expression::StaticMemberExpression(it) => Some(it.property.name.as_str()),
-        Expression::SequenceExpression(it) => last_name(it.expressions.last()?),
-        _ => None,
-    }
-}
-
-/// Iterates from `a.b().c` over `a.b()`, `a.b` and `a`, and continues with the initializer of `a`.
-fn chain<'e, 'a>(
-    file: &'e File<'_, 'a>,
-    start: &'e Expression<'a>,
-) -> impl Iterator<Item = &'e Expression<'a>> {
-    let links = std::iter::successors(Some(start), |link| match link.get_inner_expression() {
-        Expression::StaticMemberExpression(it) => Some(&it.object),
-        Expression::CallExpression(it) => Some(&it.callee),
-        Expression::NewExpression(it) => Some(&it.callee),
-        other => file
-            .kind(file.declaration(other)?)
-            .as_variable_declarator()?
-            .init
-            .as_ref(),
-    });
-    links.take(4 * STEPS_MAX)
-}
-
 fn is_hash_function(name: &str) -> bool {
     HASH_FUNCTIONS
         .iter()
@@ -259,7 +232,7 @@ fn is_hash_function(name: &str) -> bool {
 }
 
 /// Recognizes callees such as `sha256.hmac` and `CryptoJS.HmacSHA256`.
-fn names_hash(callee: &Expression<'_>) -> bool {
+pub(super) fn names_hash(callee: &Expression<'_>) -> bool {
     let links = std::iter::successors(Some(callee), |it| Some(it.get_member_expr()?.object()));
     links
         .filter_map(last_name)
@@ -268,26 +241,6 @@ fn names_hash(callee: &Expression<'_>) -> bool {
 
 fn is_hash_object<'a>(file: &File<'_, 'a>, callee: &Expression<'a>) -> bool {
     chain(file, callee).any(|link| matches!(last_name(link), Some("createHash" | "createHmac")))
-}
-
-/// Returns the imported file from which a callee comes.
-fn defining_file<'f, 'a>(file: &'f File<'_, 'a>, callee: &Expression<'a>) -> Option<&'f Source> {
-    let specifier = chain(file, callee).find_map(|link| match link {
-        Expression::CallExpression(call) => required_specifier(call),
-        other => {
-            let statement = file.semantic.nodes().parent_kind(file.declaration(other)?);
-            Some(statement.as_import_declaration()?.source.value.as_str())
-        }
-    });
-    file.target(specifier?)
-}
-
-fn imported_name<'a>(file: &File<'_, 'a>, callee: &Expression<'a>) -> Option<&'a str> {
-    match file.kind(file.declaration(callee)?) {
-        AstKind::ImportSpecifier(it) => Some(it.imported.name().as_str()),
-        AstKind::ImportDefaultSpecifier(_) => Some(DEFAULT_EXPORT),
-        _ => None,
-    }
 }
 
 /// Returns the parameters, properties and variables of the environment from which a value is put together.
@@ -335,11 +288,11 @@ fn origins_of<'a>(file: &File<'_, 'a>, value: &Expression<'a>) -> Vec<Origin> {
                         origins.extend(destructured(file, &it.id, it.init.as_ref(), symbol));
                     }
                     AstKind::FormalParameter(it) if bound(&it.pattern).is_some() => {
-                        origins.extend(
-                            parameters(file, declaration)
-                                .into_iter()
-                                .map(Origin::Holder),
-                        );
+                        let (function, position) = parameter_position(file, declaration);
+                        let names = function_names(file, function).into_iter();
+                        origins.extend(names.map(|name| {
+                            Origin::Holder(parameter(package_of(file.source), &name, position))
+                        }));
                     }
                     AstKind::FormalParameter(it) => {
                         origins.extend(destructured(file, &it.pattern, None, symbol));
@@ -383,53 +336,4 @@ fn destructured(
         .iter()
         .find(|it| bound(&it.value) == Some(symbol))?;
     member(file, object, &entry.key.static_name()?, entry.span)
-}
-
-/// Returns a parameter under each name by which its function can be called.
-fn parameters(file: &File<'_, '_>, node: NodeId) -> Vec<Holder> {
-    let nodes = file.semantic.nodes();
-    let list = nodes.parent_id(node);
-    let AstKind::FormalParameters(all) = file.kind(list) else {
-        return Vec::new();
-    };
-    let start = file.kind(node).span().start;
-    let position = all.items.partition_point(|it| it.span.start < start);
-    let mut function = nodes.parent_id(list);
-    if matches!(nodes.parent_kind(function), AstKind::MethodDefinition(it) if it.kind.is_constructor())
-    {
-        // The method, the body of the class, and the class.
-        function = nodes.ancestor_ids(function).nth(2).unwrap_or(function);
-    }
-    let id = match file.kind(function) {
-        AstKind::Function(it) => it.id.as_ref(),
-        AstKind::Class(it) => it.id.as_ref(),
-        _ => None,
-    };
-    let symbol = id
-        .and_then(|id| id.symbol_id.get())
-        .or_else(|| file.written(nodes.parent_id(function)));
-    let uses = symbol.into_iter().flat_map(|symbol| file.reads(symbol));
-    let aliases = uses
-        .chain([function])
-        .filter_map(|node| assigned_name(file, node));
-    let names = aliases.chain(id.map(|id| id.name.to_string()));
-    names
-        .map(|name| parameter(package_of(file.source), &name, position))
-        .collect()
-}
-
-/// Returns the name of the variable, property or export that gets the value of a node.
-fn assigned_name(file: &File<'_, '_>, node: NodeId) -> Option<String> {
-    Some(match file.semantic.nodes().parent_kind(node) {
-        AstKind::VariableDeclarator(it) => it.id.get_identifier_name()?.to_string(),
-        AstKind::ObjectProperty(it) => it.key.static_name()?.into_owned(),
-        AstKind::MethodDefinition(it) => it.key.static_name()?.into_owned(),
-        AstKind::ExportSpecifier(it) => it.exported.name().to_string(),
-        AstKind::ExportDefaultDeclaration(_) => DEFAULT_EXPORT.to_owned(),
-        AstKind::AssignmentExpression(it) => match file.source.slice(it.left.span().into()) {
-            "module.exports" => DEFAULT_EXPORT.to_owned(),
-            target => target.rsplit('.').next()?.to_owned(),
-        },
-        _ => return None,
-    })
 }

@@ -6,6 +6,7 @@
 
 mod browser_builds;
 mod built_ins;
+mod callees;
 mod file;
 mod generated_code;
 mod hashed_secrets;
@@ -13,6 +14,7 @@ mod known_packages;
 mod locales;
 mod names;
 mod node_branches;
+mod private_names;
 mod program;
 mod random_keys;
 mod system;
@@ -34,7 +36,8 @@ pub(crate) struct Facts {
     generated_code: generated_code::Facts,
     built_ins: built_ins::Facts,
     pub(crate) hashed_secrets: hashed_secrets::Facts,
-    pub(crate) random_keys: random_keys::Facts,
+    pub(crate) private_names: private_names::Facts,
+    random_keys: random_keys::Facts,
 }
 
 impl Facts {
@@ -47,9 +50,10 @@ impl Facts {
         if file.source.is_own() {
             self.imports.extend(file.imports());
             self.names.scan(file);
+            self.random_keys.scan(file);
         } else {
             self.generated_code.scan(file);
-            self.random_keys.scan(file);
+            self.private_names.scan(file);
         }
         self.locales.scan(file, &uses);
         self.built_ins.scan(file);
@@ -66,6 +70,7 @@ impl Facts {
         lints.extend(self.generated_code.check(program));
         lints.extend(self.built_ins.check(program));
         lints.extend(self.hashed_secrets.check(program));
+        lints.extend(self.random_keys.check(program));
         lints.extend(known_packages::check(program));
         lints
     }

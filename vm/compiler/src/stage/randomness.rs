@@ -165,7 +165,7 @@ pub(super) fn check(
     for draw in draws.keys() {
         let call = draw
             .call
-            .filter(|call| !module.facts.random_keys.includes(*call));
+            .filter(|call| !module.facts.private_names.includes(*call));
         let Some(lint) = call.and_then(|call| lint(program, call, draw)) else {
             continue;
         };

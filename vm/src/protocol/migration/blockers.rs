@@ -127,6 +127,9 @@ pub enum Blocker {
     /// The run has a value that the new code would misread.
     #[error("this run has {0}")]
     Outdated(String),
+    /// A write that the run has made is now part of a step that is still open, and has no record of it.
+    #[error("{0} has moved into an unfinished step, whose next try would repeat it")]
+    MovedIntoStep(String),
 }
 
 impl Blocker {

@@ -21,8 +21,10 @@ const SENDERS_MAX: usize = 1000;
 /// The instances that have received data from an instance.
 #[derive(Debug, Default)]
 pub struct Copies {
-    /// Its children. Each follows its parent.
+    /// Its children, and the workflows that it has started. Each follows its parent.
     pub children: Vec<Address>,
+    /// Those that have children themselves.
+    pub parents: BTreeSet<Address>,
     /// The other instances that it has called, sent to or answered, or that have subscribed to it.
     pub recipients: BTreeSet<Address>,
     /// Whether instances may be missing.
@@ -51,12 +53,22 @@ impl Administration {
         let mut pages = vec![Contacts(target.clone(), 0)];
         while let Some(Contacts(owner, from)) = pages.pop() {
             let shard = gateway.shard_of(&owner)?;
-            let page = gateway.read(shard, Contacts(owner.clone(), from)).await?;
+            let mut page = gateway.read(shard, Contacts(owner.clone(), from)).await?;
             copies.is_partial |= page.is_partial;
             for recipient in &page.recipients {
                 copies.recipients.insert(stored(recipient)?);
             }
+            for (workflow, request) in &page.starts {
+                // A repeated start finds a run that belongs to another starter.
+                let workflow = stored(workflow)?;
+                let first =
+                    gateway.read(gateway.shard_of(&workflow)?, Contacts(workflow.clone(), 0));
+                if first.await?.first_input == Some(*request) {
+                    page.children.insert(workflow);
+                }
+            }
             for child in page.children {
+                copies.parents.insert(owner.clone());
                 if family.insert(child.clone()) {
                     pages.extend(is_recursive.then(|| Contacts(child.clone(), 0)));
                     copies.children.push(child);

@@ -31,8 +31,9 @@ pub(super) fn conditions(text: &str) -> Result<Vec<Condition>, GatewayError> {
     if text.len() > CONDITIONS_BYTES_MAX {
         return Err(invalid(&"it is larger than 16 KiB"));
     }
-    let labels: BTreeMap<String, BTreeMap<String, Value>> =
-        serde_json::from_str(text).map_err(|error| invalid(&error))?;
+    let labels: BTreeMap<String, BTreeMap<String, Value>> = serde_json::from_str(text)
+        .and_then(|compiler::UniqueKeys| serde_json::from_str(text))
+        .map_err(|error| invalid(&error))?;
     if labels.is_empty() {
         return Err(invalid(&"it has no condition"));
     }
@@ -68,6 +69,7 @@ fn test(operator: &str, operand: &Value) -> Result<Test, &'static str> {
     };
     match (operand.as_f64(), operand.as_str()) {
         (Some(number), _) => Ok(Test::Number(comparison, number.to_bits())),
+        (_, Some("")) => Err("is empty"),
         (_, Some(text)) => Ok(Test::Text(comparison, text.to_owned())),
         _ => Err("must be a number or a string"),
     }

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use cluster::query::listing::Filter;
+use cluster::query::listing::{Comparison, Condition, Filter, Test};
 use transport::Address;
 
 use super::ListOrder;
 use crate::gateway::{Gateway, GatewayError};
 
-/// Returns the text under which the number or boolean that a text spells is stored. A leading zero marks an id.
+/// Returns the text under which the value that a text may spell is stored. A leading zero marks an id.
 fn stored_form(text: &str) -> Option<String> {
-    let lower = text.to_ascii_lowercase();
-    if lower.parse::<bool>().is_ok() {
-        return Some(lower);
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "1" => return Some("true".into()),
+        "false" | "no" | "0" => return Some("false".into()),
+        _ if text.starts_with(['"', '\'']) => return Some(text.trim_matches(['"', '\'']).into()),
+        _ => {}
     }
     let is_decimal = text.contains(['.', 'e', 'E', '+']);
     let number = text
@@ -54,29 +56,86 @@ impl Gateway {
         Err(GatewayError::BadRequest(message))
     }
 
-    /// Refuses another spelling of a number or a boolean that instances have, such as `500.0` or `True`. It is called only if
-    /// nothing has matched, because a label can also be such a string.
+    /// Refuses another spelling of a value that instances have, such as `500.0` or `True`, and a bound of another type than
+    /// theirs. It is called only if nothing has matched, because a label can have any value.
     pub(super) async fn check_label_values(&self, filter: &Filter) -> Result<(), GatewayError> {
         for (name, value) in &filter.labels {
-            let Some(stored) = stored_form(value).filter(|it| it != value) else {
-                continue;
-            };
-            let has_instances = async |value: &str| {
-                let filter = Filter {
-                    labels: vec![(name.clone(), value.to_owned())],
-                    conditions: Vec::new(),
-                    ..filter.clone()
-                };
-                let list = self.page(&filter, None, ListOrder::default(), None, 1);
-                list.await.map(|list| !list.rows.is_empty())
-            };
-            if has_instances(&stored).await? && !has_instances(value).await? {
-                return Err(GatewayError::BadRequest(format!(
-                    "no instance has the label `{name}={value}`; did you mean `{name}={stored}`?"
-                )));
+            self.check_spelling(filter, name, value).await?;
+        }
+        for Condition { label, test } in &filter.conditions {
+            match test {
+                Test::AnyOf(values) => {
+                    for value in values {
+                        self.check_spelling(filter, label, value).await?;
+                    }
+                }
+                Test::Text(_, bound) if bound.parse::<f64>().is_ok() => {}
+                Test::Text(..) => self.check_type(filter, label, false).await?,
+                Test::Number(..) => self.check_type(filter, label, true).await?,
             }
         }
         Ok(())
+    }
+
+    async fn check_spelling(
+        &self,
+        filter: &Filter,
+        name: &str,
+        value: &str,
+    ) -> Result<(), GatewayError> {
+        let Some(stored) = stored_form(value).filter(|it| it != value) else {
+            return Ok(());
+        };
+        let [given, meant] = [value, &stored].map(|it| Test::AnyOf(vec![it.to_owned()]));
+        if self.has_only(filter, name, meant, given).await? {
+            return Err(GatewayError::BadRequest(format!(
+                "no instance has the label `{name}={value}`; did you mean `{name}={stored}`?"
+            )));
+        }
+        Ok(())
+    }
+
+    async fn check_type(
+        &self,
+        filter: &Filter,
+        name: &str,
+        is_number: bool,
+    ) -> Result<(), GatewayError> {
+        let number = Test::Number(Comparison::GreaterOrEqual, f64::MIN.to_bits());
+        let text = Test::Text(Comparison::GreaterOrEqual, String::new());
+        let (meant, given, kind) = if is_number {
+            (text, number, "a string")
+        } else {
+            (number, text, "a number")
+        };
+        if self.has_only(filter, name, meant, given).await? {
+            return Err(GatewayError::BadRequest(format!(
+                "the label `{name}` is {kind}, so its bound must be one too"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns whether a label passes the test `meant` in some instance, and the test `given` in none.
+    async fn has_only(
+        &self,
+        filter: &Filter,
+        name: &str,
+        meant: Test,
+        given: Test,
+    ) -> Result<bool, GatewayError> {
+        let first = async |test: Test| {
+            let mut filter = filter.clone();
+            let label = name.to_owned();
+            (filter.labels, filter.conditions) = match test {
+                Test::AnyOf(values) => (vec![(label, values.concat())], Vec::new()),
+                test => (Vec::new(), vec![Condition { label, test }]),
+            };
+            self.page(&filter, None, ListOrder::default(), None, 1)
+                .await
+        };
+        let given = first(given).await?;
+        Ok(given.rows.is_empty() && given.next.is_none() && !first(meant).await?.rows.is_empty())
     }
 
     /// Returns `None` if no worker is deployed, or one computes the names of its labels.

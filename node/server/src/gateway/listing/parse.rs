@@ -21,6 +21,9 @@ const LABELS_MAX: usize = 16;
 /// The maximum length of a text in a filter. No key or label is longer.
 const TEXT_BYTES_MAX: usize = 1024;
 
+/// The Unix times in seconds from 2001 to 2286.
+const TIMES_IN_SECONDS: std::ops::Range<u64> = 1_000_000_000..10_000_000_000;
+
 /// The characters that can precede the `=` of a comparison.
 const OPERATORS: [char; 7] = ['<', '>', '!', '~', '^', '*', ' '];
 
@@ -34,6 +37,12 @@ impl Gateway {
         let wait_state = status.and_then(parse_wait_state);
         if wait_state.is_some() && !self.supports(vm::Semantics::indexes_waits) {
             return Err(self.upgrade_in_progress());
+        }
+        let mut times = filter.since_ms.into_iter().chain(filter.before_ms);
+        if let Some(time) = times.find(|it| TIMES_IN_SECONDS.contains(it)) {
+            return Err(GatewayError::BadRequest(format!(
+                "the time {time} is in 1970; give it in milliseconds instead of seconds"
+            )));
         }
         let parsed = Filter {
             wait_state,

@@ -61,12 +61,15 @@ pub(in crate::http) async fn erase(
             administration.stop_for_erasure(child, force).await?;
         }
         copies = permitted_copies(&context, &caller, &target, parameters).await?;
-        erase_copies(&context, &copies, force).await?;
-        let mut erasure = erase_one(&context, &target, force).await?;
+        context.jobs()?.erase_copies(&copies, force).await?;
+        let mut erasure = context.jobs()?.erase_instance(&target, force).await?;
         erasure.killed |= killed;
         erasure
     } else {
-        erase_one(&context, &target, parameters.force).await?
+        context
+            .jobs()?
+            .erase_instance(&target, parameters.force)
+            .await?
     };
     let is_visible = |other: &&Address| caller.may_read(other) || caller.may_erase(other);
     erasure.children = names(copies.children.iter().filter(is_visible));
@@ -116,39 +119,4 @@ async fn preview(context: &Context, target: &Address) -> Result<Erasure, Gateway
         found: true,
         ..Erasure::default()
     })
-}
-
-/// Each instance goes after those that its history names, so that a repeated request finds what is left.
-async fn erase_copies(context: &Context, copies: &Copies, force: bool) -> Result<(), GatewayError> {
-    for recipient in &copies.recipients {
-        context.administration()?.erase_history(recipient).await?;
-    }
-    for child in copies.children.iter().rev() {
-        match erase_one(context, child, force).await {
-            Err(error) if error.problem().status != 404 => return Err(error),
-            _ => {}
-        }
-    }
-    Ok(())
-}
-
-async fn erase_one(
-    context: &Context,
-    target: &Address,
-    force: bool,
-) -> Result<Erasure, GatewayError> {
-    let (administration, jobs) = (context.administration()?, context.jobs()?);
-    match administration.erase(target, force).await {
-        Ok(erasure) => jobs.erase(target).await.map(|_| erasure),
-        // A report outlives an instance that has expired, or whose erasure was interrupted.
-        Err(unknown) if unknown.problem().status == 404 => {
-            let erasure = Erasure {
-                instance: target.to_string(),
-                ..Erasure::default()
-            };
-            let found = jobs.erase(target).await?;
-            found.then_some(erasure).ok_or(unknown)
-        }
-        Err(error) => Err(error),
-    }
 }

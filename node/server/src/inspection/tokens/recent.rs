@@ -8,7 +8,9 @@ use parking_lot::RwLock;
 use super::IssuedTokens;
 use crate::redaction::Redactor;
 
-const TOKENS_MAX: usize = 10_000;
+const ANCHORS_MAX: usize = 20_000;
+/// The length of the start of a token by which a shortened quotation is found.
+const START_BYTES: usize = 24;
 /// The number of letters and digits by which a token is looked up. No escape changes them.
 const ANCHOR_BYTES: usize = 8;
 
@@ -16,7 +18,7 @@ type Anchor = [u8; ANCHOR_BYTES];
 
 struct Recent {
     by_anchor: BTreeMap<Anchor, Vec<String>>,
-    /// One anchor for each token, the oldest first.
+    /// The anchors of each token, the oldest first.
     order: VecDeque<Anchor>,
 }
 
@@ -37,6 +39,17 @@ fn anchor_of(token: &str) -> Option<Anchor> {
         .copied()
 }
 
+/// A JWT has none, because all those of one issuer start alike, and only the signature at the end is secret.
+fn start_anchor_of(token: &str) -> Option<Anchor> {
+    let start = token
+        .get(..START_BYTES)
+        .filter(|it| !it.starts_with("eyJ"))?;
+    runs_of(start)
+        .filter_map(<[u8]>::last_chunk)
+        .last()
+        .copied()
+}
+
 impl Recent {
     fn has(&self, anchor: Anchor, token: &str) -> bool {
         let tokens = self.by_anchor.get(&anchor);
@@ -49,7 +62,7 @@ impl Recent {
             .or_default()
             .push(token.to_owned());
         self.order.push_back(anchor);
-        if self.order.len() > TOKENS_MAX
+        if self.order.len() > ANCHORS_MAX
             && let Some(oldest) = self.order.pop_front()
             && let Some(mut tokens) = self.by_anchor.remove(&oldest)
             && tokens.len() > 1
@@ -67,7 +80,10 @@ impl IssuedTokens {
             if let Some(anchor) = anchor_of(token)
                 && !RECENT.read().has(anchor, token)
             {
-                RECENT.write().add(anchor, token);
+                let mut recent = RECENT.write();
+                for anchor in [anchor].into_iter().chain(start_anchor_of(token)) {
+                    recent.add(anchor, token);
+                }
             }
         }
     }
@@ -107,5 +123,13 @@ mod tests {
             redact_for_telemetry(text),
             "[secret] is not valid for user%3D[secret]"
         );
+    }
+
+    #[test]
+    fn the_start_of_a_token_is_hidden() {
+        let token = "c81f0a7be2d9463c5a1e7f30b9d2486e0c5f1a7d3b9e2c48";
+        IssuedTokens::in_response(format!(r#"{{"access_token":"{token}"}}"#).as_bytes()).remember();
+        let text = format!("POST /use {}…", &token[..30]);
+        assert_eq!(redact_for_telemetry(&text), "POST /use [secret]…");
     }
 }

@@ -14,6 +14,7 @@ use crate::administration::Administration;
 use crate::gateway::{Consistency, Delivery, GatewayError, KillCall, ResumePlans};
 use crate::inspection::Inspection;
 use crate::jobs::Jobs;
+use crate::jobs::copies::CopiesRule;
 use crate::jobs::selection::Selected;
 
 /// The result of an action that has not failed.
@@ -35,7 +36,13 @@ impl Jobs {
         &self,
         target: &Address,
         selected: &Selected,
+        copies: CopiesRule,
     ) -> Result<bool, GatewayError> {
+        let latest = self.gateway.latest_run(target, Consistency::Linearisable);
+        let is_selected = |latest| !matches!(selected, Selected::Run { run, .. } if *run != latest);
+        if latest.await?.is_some_and(|view| is_selected(view.run)) {
+            self.apply_to_copies(target, copies).await?;
+        }
         let administration = Administration::new(Arc::clone(&self.gateway));
         if let Selected::Run { run, .. } = selected {
             if administration.erase_run(target, *run).await? {
@@ -93,7 +100,10 @@ impl Jobs {
                 let inspection = Inspection::new(Arc::clone(&self.gateway));
                 inspection.end_backoffs(&target).await?
             }
-            BatchAction::Erase => self.erase_selected(&target, selected).await?,
+            BatchAction::Erase => {
+                self.erase_selected(&target, selected, request.copies)
+                    .await?
+            }
             BatchAction::Restart => {
                 let inspection = Inspection::new(Arc::clone(&self.gateway));
                 inspection.check_restart(&target).await?;

@@ -67,6 +67,7 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         filter: arguments.instances.is_empty().then_some(filter),
         instances: arguments.instances.clone(),
         dry_run: arguments.dry_run,
+        copies: (arguments.copies || arguments.keep_copies).then_some(arguments.copies),
         ..StartBatch::new(arguments.action)
     };
     let consequence = match arguments.action {
@@ -85,6 +86,10 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         {
             Some("this discards the state of the selected daemons")
         }
+        BatchAction::Cancel => Some("this ends the selected runs, and undoes their steps"),
+        BatchAction::Erase if arguments.copies => Some(
+            "this permanently erases the selected instances, their descendants, and the whole history of their recipients",
+        ),
         BatchAction::Erase => Some("this erases the selected instances permanently"),
         _ => None,
     };

@@ -9,7 +9,6 @@ mod methods;
 mod misuse;
 mod module_state;
 mod options;
-mod random_keys;
 mod requests;
 mod script;
 mod unawaited;
@@ -73,7 +72,6 @@ fn check_workflows(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let mut found = unawaited::check(script);
     found.extend(options::check(script));
     found.extend(methods::check(script));
-    found.extend(random_keys::check(script));
     found.extend(module_state::check(script));
     found.extend(failures::check(script));
     found

@@ -210,7 +210,9 @@ impl<'a> TaskChecker<'a> {
                     of_replay == of_run
                         || (has_unsent_recall && of_run.iter().all(|it| of_replay.contains(it)))
                 });
-                if is_there || self.is_placed() {
+                if let Some(write) = replay.write_moved_into_step(actual) {
+                    Err(Blocker::MovedIntoStep(write))
+                } else if is_there || self.is_placed() {
                     Ok(Move::Relinked(moved))
                 } else {
                     Err(Blocker::NoMatch)

@@ -28,7 +28,7 @@ export const EFFECTS: Record<BatchAction, string> = {
     "Each run undoes the completed steps of its sagas and then ends. Messages in its mailbox become dead letters.",
   kill: "Each run ends immediately. Open calls are abandoned and undos do not run, so side effects may need manual cleanup. An actor loses its fields and schedules.",
   erase:
-    "Each instance that has ended is removed permanently, with its history, output, replies and dead letters. Running instances are not erased.",
+    "Each instance that has ended is removed permanently, with its history, output, replies and dead letters. Running instances are not erased, nor those whose children or recipients have their data.",
 };
 
 /** Returns the command that applies an action to a target. */

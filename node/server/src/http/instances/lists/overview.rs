@@ -25,10 +25,21 @@ pub(in crate::http) async fn problems(
     Parameters(parameters): Parameters<ProblemParameters>,
 ) -> Result<Json<ProblemPage>, GatewayError> {
     let (gateway, namespace) = (context.gateway()?, Namespace::new(path.namespace())?);
-    gateway
-        .problems(&namespace, parameters.worker.as_deref())
-        .await
-        .map(Json)
+    let page = gateway.problems(&namespace, parameters.worker.as_deref());
+    let mut page = page.await?;
+    let inspection = context.inspection()?;
+    let hide_tokens = async |group: &mut api::ProblemGroup| {
+        let key = group.examples.first().map(String::as_str);
+        // A group can outlive its worker, and has no key if it concerns a service.
+        if let Ok(latest) = gateway.address(namespace.as_str(), &group.worker, key) {
+            let tokens = inspection.issued_tokens(&latest).await?;
+            group.message = tokens.hide(std::mem::take(&mut group.message))?;
+        }
+        Ok::<_, GatewayError>(())
+    };
+    let groups = Vec::from_iter(page.problems.iter_mut().map(|it| hide_tokens(it)));
+    futures::future::try_join_all(groups).await?;
+    Ok(Json(page))
 }
 
 /// `?worker=&from_ms=`

@@ -7,7 +7,7 @@ use super::Replay;
 use super::alarms::{duration, is_alike};
 use crate::protocol::migration::{Difference, DifferenceKind};
 use crate::protocol::{CallId, Effect, RunCore, StepKey};
-use crate::tasks::migration::check::actions::Form;
+use crate::tasks::migration::check::actions::{Action, Form};
 use crate::tasks::migration::check::findings::Finding;
 use crate::tasks::table::{Call, KeySpace};
 use crate::tasks::{Table, Tasks};
@@ -119,6 +119,22 @@ impl Replay<'_> {
             Some(Finding::key(old, would))
         });
         findings.collect()
+    }
+
+    /// Names a write that an open step of the replay has recorded, and none of the run. Only an adopted replay keeps that
+    /// record, so the next try of a relinked step would perform it again.
+    pub(in crate::tasks::migration::check) fn write_moved_into_step(
+        &self,
+        actual: &Table,
+    ) -> Option<String> {
+        let is_in_open_step = |table: &Table, action: &Action| {
+            let record = action.key.and_then(|key| table.ledger.request_with_key(key));
+            action.step.is_some() && record.is_some()
+        };
+        let (old, _) = self.pairs.iter().find(|(old, new)| {
+            !old.is_harmless() && is_in_open_step(self.table(), new) && !is_in_open_step(actual, old)
+        })?;
+        Some(old.subject())
     }
 
     /// Returns a difference if the replay would resend an unsettled write with other contents or another key than at first.

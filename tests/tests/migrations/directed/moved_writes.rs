@@ -1,0 +1,55 @@
+//! Moves a completed write into and out of the step at which a run waits. The step's next try must not repeat it.
+
+use super::{compile, function, outcome};
+
+/// The code before the step, and at its start.
+const PLACES: [[&str; 2]; 4] = [
+    ["await bank.charge();", ""],
+    ["await step('pay', () => bank.charge());", ""],
+    ["", "await bank.charge();"],
+    ["", "await step('pay', () => bank.charge());"],
+];
+
+/// Another edit, and its flag. With one, the run keeps its own heap instead of that of its replay.
+const OTHER_EDITS: [[&str; 3]; 3] = [
+    ["const n = 1;", "const n = 1;", ""],
+    ["const n = 1; out(1);", "const n = 1; out(2);", ""],
+    ["const n = 1;", "const n = 2;", "values"],
+];
+
+/// The run waits in the first try, or between the tries.
+const INPUTS: [&str; 2] = ["reply | timer timer", "reply timer | timer"];
+
+fn script(start: &str, [before, inside]: [&str; 2]) -> String {
+    function(&format!(
+        "{start} {before}
+        await step('ship', async () => {{
+          {inside}
+          await sleep(5);
+          throw new Error('later');
+        }}, {{ classify: () => 'transient' }});
+        return n;"
+    ))
+}
+
+#[test]
+fn a_write_that_moves_into_or_out_of_a_waiting_step_is_made_once() {
+    let (mut repeated, mut refused) = (Vec::new(), Vec::new());
+    for [old_start, new_start, flags] in OTHER_EDITS {
+        let olds = PLACES.map(|place| compile(&script(old_start, place)));
+        let news = PLACES.map(|place| compile(&script(new_start, place)));
+        for (from, to) in (0..PLACES.len() * PLACES.len()).map(|it| (it / PLACES.len(), it % PLACES.len())) {
+            for inputs in INPUTS {
+                let log = outcome(&[olds[from].clone(), news[to].clone()], flags, inputs);
+                let case = format!("{new_start} {:?} to {:?}, {inputs}: {log}", PLACES[from], PLACES[to]);
+                if !log.starts_with("stays: ") {
+                    repeated.extend(log.contains("Bank:charge").then_some(case));
+                } else if from == to || old_start == new_start {
+                    refused.push(case);
+                }
+            }
+        }
+    }
+    assert_eq!(repeated, [""; 0]);
+    assert_eq!(refused, [""; 0]);
+}
