@@ -19,6 +19,7 @@ use server::deployment::Scripts;
 use vm::BuildLimits;
 
 use crate::variables::{ProjectArguments, Variables};
+pub(crate) use compiler::modules::{is_module, is_test};
 pub(crate) use project::{
     default_env_file, entries_of, manifest_of, project_entries, project_of, with_default_env_file,
 };
@@ -190,19 +191,6 @@ fn re_exports(program: &Compiled, entry: &str, other: &Compiled) -> bool {
     let exports = |name: &str| program.program.worker(name).is_some_and(|own| own.exported);
     let mut workers = other.program.workers().filter(|worker| worker.exported);
     imported.any(|source| source.name == entry) && workers.all(|worker| exports(&worker.name))
-}
-
-/// Returns whether the path names a test file.
-pub(crate) fn is_test(path: &Path) -> bool {
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    is_module(path) && stem.ends_with(".test")
-}
-
-/// Returns whether the path names a JavaScript or TypeScript module.
-pub(crate) fn is_module(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let ends = [".js", ".mjs", ".ts", ".mts"];
-    ends.iter().any(|end| name.ends_with(end)) && !name.ends_with(".d.ts")
 }
 
 fn is_declaration(path: &Path) -> bool {

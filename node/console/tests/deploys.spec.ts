@@ -211,3 +211,53 @@ export const Answer = workflow(async () => double(BASE));`,
   await ns.post("/workers/Answer/instances", { key: "a" });
   expect((await ns.waitFor("Answer/a", "completed")).result).toBe(42);
 });
+
+test("a project deploys with its entries and environment, and a release rolls back", async ({
+  page,
+  freshNamespace,
+}, testInfo) => {
+  const ns = await freshNamespace({ empty: true });
+  const project = testInfo.outputPath("project");
+  const manifest = {
+    name: "shop",
+    entries: ["workers/*.js"],
+    variables: { CITY: "Graz", RATE: null },
+    environments: { production: { variables: { CITY: "Lyon" } } },
+  };
+  const script = (name: string, result: string): string =>
+    `import { actor } from "troupe";\nexport const ${name} = actor(class { ask() { return ${result}; } });`;
+  mkdirSync(path.join(project, "workers"), { recursive: true });
+  writeFileSync(path.join(project, "troupe.project.json"), JSON.stringify(manifest));
+  writeFileSync(path.join(project, "draft.js"), script("Draft", "0"));
+  writeFileSync(path.join(project, "workers/desk.js"), script("Desk", "process.env.CITY + process.env.RATE"));
+  const ask = (): Promise<unknown> => ns.post("/workers/Desk/instances/a/messages?wait=reply", { type: "ask" });
+
+  await page.goto(`/console/ns/${ns.namespace}/deploys/new`);
+  await page.getByLabel("Project folder").setInputFiles(project);
+  await page.getByLabel("Environment").fill("production");
+  await page.getByLabel("Values").fill("RATE=7");
+  await checkScreen(page, "deploy-project");
+  await button(page, "Review changes").click();
+  await confirm(page, "Deploy");
+  await expect(page.getByRole("link", { name: "shop 1" })).toBeVisible();
+  await expect(page.getByRole("link", { name: "Draft" })).toHaveCount(0);
+  expect(await ask()).toBe("Lyon7");
+
+  await page.getByRole("link", { name: "Desk", exact: true }).click();
+  await button(page, "Edit source").click();
+  await expect(page.getByLabel("Values")).toHaveValue("RATE=7");
+  await page.getByLabel("Values").fill("RATE=8");
+  await button(page, "Review changes").click();
+  await confirm(page, "Deploy only");
+  await page.getByRole("link", { name: "shop 2" }).click();
+  expect(await ask()).toBe("Lyon8");
+  await expect(page.getByRole("link", { name: "1 instance" })).toHaveAttribute("href", /worker=Desk&program=/);
+  await checkScreen(page, "release");
+
+  await page.goto(`/console/ns/${ns.namespace}/deploys/releases/shop/1`);
+  await button(page, "Preview rollback").click();
+  await expect(page.getByText("1 instance will migrate.")).toBeVisible();
+  await confirm(page, "Roll back");
+  await expect(page.getByText("current, rollback to 1")).toBeVisible();
+  expect(await ask()).toBe("Lyon7");
+});

@@ -58,7 +58,8 @@ pub(super) async fn open(
     service::serve(cluster, &payments, answer_payment).await?;
     let mut client = cluster.client(0).with_timeout(SETTLE_WITHIN);
     let files = SCRIPTS.map(|(name, source)| json!({ "name": name, "source": source }));
-    let request = json!({ "files": files });
+    let project = json!({ "name": compiler::modules::MANIFEST, "source": r#"{ "name": "shop" }"# });
+    let request = json!({ "files": files, "modules": [project] });
     post(&mut client, "/programs", None, &request).await?;
     // The second line is invalid, so that the console has a dead letter to show.
     let manifest = json!({ "type": "announce", "args": ["delivery-1", "mug,40\nlamp;12", 1] });

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{bail, ensure};
 use compiler::modules::{MANIFEST, Project};
 
-use super::{ScriptRoot, is_module, is_test};
+use super::ScriptRoot;
 use crate::variables::ProjectArguments;
 
 /// Returns the nearest directory at or above an absolute path that has a manifest.
@@ -59,7 +59,6 @@ pub(crate) fn entries_of(manifest: &Path) -> anyhow::Result<Vec<PathBuf>> {
             .iter()
             .map(|name| root.path(name))
             .collect();
-        found.retain(|path| is_module(path) && !is_test(path));
         // Skipping a misspelt entry would make its workers obsolete.
         ensure!(
             !found.is_empty(),

@@ -1,4 +1,4 @@
-"""The guides to changing code that is running: deploys, migration and resuming."""
+"""The guides to changing code that is running: deploys and resuming."""
 
 import json
 from typing import Any
@@ -44,6 +44,7 @@ def deploys(page: Page) -> None:
     page.run("troupe start Order --key 7")
     assert json.loads(page.run("troupe result Order/7 --wait")) == 1
     check_upgrade(page)
+    check_migration(page)
 
 
 def check_upgrade(page: Page) -> None:
@@ -76,8 +77,9 @@ def order_returning(value: int) -> str:
     return f'import {{ workflow }} from "troupe";\nexport const Order = workflow(async () => {value});\n'
 
 
-@covers("docs/guides/migration.md")
-def migration(page: Page) -> None:
+def check_migration(page: Page) -> None:
+    page.stop_server()
+    page.run("mkdir ../purchases && cd ../purchases")
     orders = page.take("// orders.js")
     page.write("orders.js", orders)
     page.write("bank.js", bank("charge(cents) {}", "screen() { this.screened = true; }"))

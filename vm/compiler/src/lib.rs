@@ -48,5 +48,5 @@ pub use modules::{Host, Hosts};
 pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};
 pub use stored::explicit_keys;
-pub use variables::{forgotten_variables, manifest_of, variables_read_by};
+pub use variables::{forgotten_variables, given_variables, manifest_of, variables_read_by};
 pub use vendor_keys::has_private_key;

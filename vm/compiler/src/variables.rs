@@ -121,12 +121,25 @@ pub fn variables_read_by(source: &Source) -> BTreeSet<String> {
     names
 }
 
-/// Returns a manifest with which the sources of a program get its variables and hosts, unless they have neither.
+/// Returns the values that the deploy of a program has given, as opposed to its manifest.
+#[must_use]
+pub fn given_variables(program: &Program) -> Variables {
+    let (mut variables, given) = read(program).unwrap_or_default();
+    variables.retain(|name, _| given.contains(name));
+    variables
+}
+
+/// Returns a manifest with which the sources of a program get its variables and hosts, unless they have neither. It
+/// requires the [`given_variables`].
 #[must_use]
 pub fn manifest_of(program: &Program) -> Option<String> {
     let mut manifest = serde_json::Map::new();
-    if let Some((variables, _)) = read(program) {
-        manifest.insert("variables".to_owned(), json!(variables));
+    if let Some((variables, given)) = read(program) {
+        let mut variables = json!(variables);
+        for name in given {
+            variables[name] = serde_json::Value::Null;
+        }
+        manifest.insert("variables".to_owned(), variables);
     }
     let hosts = crate::declared_hosts(program);
     if !hosts.is_empty() {

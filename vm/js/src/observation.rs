@@ -48,7 +48,9 @@ pub struct Read {
     pub found: Option<Kind>,
 }
 
-/// What some code has done.
+type LastRead = (Option<Text>, Vec<Text>, Option<Kind>);
+
+/// The reads, functions and bugs that some code has shown.
 #[derive(Debug, Default)]
 pub struct Observations {
     /// Its reads.
@@ -58,7 +60,7 @@ pub struct Observations {
     /// The errors that the engine has thrown, and that the script has not caught.
     pub bugs: Vec<ScriptError>,
     /// The last read at each place, which a loop over records repeats.
-    last: BTreeMap<u32, (Option<Text>, Vec<Text>, Option<Kind>)>,
+    last: BTreeMap<u32, LastRead>,
 }
 
 /// Collects the observations of all turns and queries of some programs.

@@ -9,7 +9,8 @@ use crate::{ServiceView, WorkerModel};
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeployRequest {
-    /// The entry files. Each is compiled with its imports into one program.
+    /// The entry files. Each is compiled with its imports into one program. With `whole_project`, an empty list stands for
+    /// the `entries` of the manifest at the root of `modules`.
     pub files: Vec<SourceFile>,
     /// The files that the entry files import, and the project manifest `troupe.project.json`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -51,6 +51,9 @@ pub struct VersionDetails {
     /// A manifest with the program's variables, to deploy with `files`; absent if they need none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manifest: Option<SourceFile>,
+    /// The variables that its deploy has given. The manifest requires them again.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, String>,
     /// The worker's options, as text for display.
     pub options: BTreeMap<String, String>,
     /// The names of the worker's queries.

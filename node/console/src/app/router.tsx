@@ -29,6 +29,7 @@ const SCREENS: Record<string, () => Promise<{ default: () => ReactNode }>> = {
   "/deploys": () => import("../screens/deploys/DeploysScreen"),
   "/deploys/new": () => import("../screens/deploys/NewDeployScreen"),
   "/deploys/workers/$name": () => import("../screens/deploys/WorkerScreen"),
+  "/deploys/releases/$project/$number": () => import("../screens/deploys/ReleaseScreen"),
   "/deploys/migrations/$id": () => import("../screens/deploys/MigrationScreen"),
   "/dead-letters": () => import("../screens/dead-letters/DeadLettersScreen"),
   "/dead-letters/$shard/$number": () => import("../screens/dead-letters/DeadLetterScreen"),

@@ -56,6 +56,8 @@ export const paths = {
   deploys: (search?: Search): string => href(["deploys"], search),
   newDeploy: (search?: Search): string => href(["deploys", "new"], search),
   worker: (name: string, search?: Search): string => href(["deploys", "workers", name], search),
+  release: (project: string, number: number, search?: Search): string =>
+    href(["deploys", "releases", project, number], search),
   migration: (id: string | number, search?: Search): string => href(["deploys", "migrations", id], search),
   deadLetters: (search?: Search): string => href(["dead-letters"], search),
   deadLetter: (shard: string | number, number: string | number, search?: Search): string =>

@@ -38,10 +38,15 @@ fn a_write_that_moves_into_or_out_of_a_waiting_step_is_made_once() {
     for [old_start, new_start, flags] in OTHER_EDITS {
         let olds = PLACES.map(|place| compile(&script(old_start, place)));
         let news = PLACES.map(|place| compile(&script(new_start, place)));
-        for (from, to) in (0..PLACES.len() * PLACES.len()).map(|it| (it / PLACES.len(), it % PLACES.len())) {
+        for (from, to) in
+            (0..PLACES.len() * PLACES.len()).map(|it| (it / PLACES.len(), it % PLACES.len()))
+        {
             for inputs in INPUTS {
                 let log = outcome(&[olds[from].clone(), news[to].clone()], flags, inputs);
-                let case = format!("{new_start} {:?} to {:?}, {inputs}: {log}", PLACES[from], PLACES[to]);
+                let case = format!(
+                    "{new_start} {:?} to {:?}, {inputs}: {log}",
+                    PLACES[from], PLACES[to]
+                );
                 if !log.starts_with("stays: ") {
                     repeated.extend(log.contains("Bank:charge").then_some(case));
                 } else if from == to || old_start == new_start {

@@ -87,7 +87,7 @@ impl Unit {
         let source = file.text(object.span().into()).to_owned();
         match nodes.parent_kind(node) {
             AstKind::CallExpression(it) if it.callee.span() == span => {
-                _ = self.receivers.insert(source)
+                self.receivers.insert(source);
             }
             AstKind::AssignmentExpression(it)
                 if it.left.span() == span && it.operator == AssignmentOperator::Assign =>
@@ -145,7 +145,7 @@ impl Unit {
             }
             (AstKind::StringLiteral(it), _) => _ = self.texts.insert(it.value.to_string()),
             (AstKind::IdentifierReference(it), _) => {
-                _ = self.references.insert(it.name.to_string())
+                self.references.insert(it.name.to_string());
             }
             _ => {}
         }

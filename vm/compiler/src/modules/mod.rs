@@ -15,6 +15,7 @@ mod path;
 mod project;
 mod resolve;
 mod retired_fields;
+mod script_names;
 mod service_stubs;
 mod sizes;
 #[cfg(test)]
@@ -39,6 +40,7 @@ pub(crate) use path::Package;
 pub use path::{normalize, package_name};
 pub use project::{MANIFEST, Process, Project, add_variables};
 pub(crate) use resolve::{imported_built_ins, is_empty};
+pub use script_names::{is_module, is_test};
 pub(crate) use service_stubs::HEADER as SERVICE_STUBS_HEADER;
 pub use service_stubs::service_stubs;
 pub(crate) use sizes::PackageSizes;

@@ -14,7 +14,7 @@ use vm::source::{Source, Span};
 use super::files::{Declarations, FileError, Files, Required, Variables};
 use super::hosts::{self, Hosts};
 use super::unique_keys::UniqueKeys;
-use super::{Rejected, path, retired_fields};
+use super::{Rejected, is_module, is_test, path, retired_fields};
 
 /// The file name of the manifest.
 pub const MANIFEST: &str = "troupe.project.json";
@@ -224,10 +224,11 @@ impl Project {
             .unwrap_or(file)
     }
 
-    /// Returns the existing files that an item of `entries` matches, by their paths from the root.
+    /// Returns the scripts that an item of `entries` matches, by their paths from the root.
     pub fn expand(&self, entry: &str, files: &dyn Files) -> Vec<String> {
         let pattern = path::child(&self.directory, &path::normalize(entry));
         let mut found = files.list(path::directory(&pattern));
+        found.retain(|file| is_module(file.as_ref()) && !is_test(file.as_ref()));
         found.retain(|file| match pattern.rsplit_once('*') {
             None => *file == pattern,
             // Editors keep their lock files and backups in hidden files.

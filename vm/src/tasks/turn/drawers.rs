@@ -40,7 +40,7 @@ impl Scheduler<'_, '_> {
     fn remembered_uuids(&self) -> Option<(HeapId, String)> {
         let record = property(self.machine, Intrinsic::Runtime.id(), "outside")?.as_node()?;
         let entries = property(self.machine, record, UUIDS)?.as_text()?;
-        Some((record, entries.to_string_lossy().into()))
+        Some((record, entries.to_string_lossy()))
     }
 
     pub(super) fn remember_uuids(&mut self) {
@@ -67,7 +67,7 @@ impl Scheduler<'_, '_> {
         let (_, entries) = self.remembered_uuids()?;
         let mark = last_words(key).find_map(|word| {
             let tail = word.get(word.len().checked_sub(DIGITS_MIN)?..)?;
-            let all = entries.as_bytes().chunks_exact(ENTRY_BYTES);
+            let all = entries.as_bytes().as_chunks::<ENTRY_BYTES>().0.iter();
             all.map(|entry| entry.split_at(DIGITS_MIN))
                 .find(|(digits, _)| digits.eq_ignore_ascii_case(tail.as_bytes()))
                 .map(|(_, mark)| mark)

@@ -1,9 +1,10 @@
 // The second step of a deploy: warnings, the dry run of the migration, the source changes, and the deploy itself.
-import { Alert, Badge, Button, Group, Text } from "@mantine/core";
+import { Badge, Button, Group, Text } from "@mantine/core";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { ArrowLeft, Rocket, TriangleAlert } from "lucide-react";
+import { ArrowLeft, Rocket } from "lucide-react";
 import { type ReactNode, useId, useState } from "react";
 import { api, type Schemas } from "../../api/client";
+import { toProblem } from "../../api/errors";
 import { useWorkers } from "../../api/queries";
 import { useAction } from "../../api/useAction";
 import { ActionButton } from "../../components/ActionButton";
@@ -17,10 +18,11 @@ import { paths } from "../../lib/paths";
 import { workerKind } from "../../lib/terms";
 import { deploy, migrate, programFiles, sideEffects } from "./deploy";
 import { Diagnostics } from "./Diagnostics";
-import { type Draft, type SourceFile, toRequest } from "./draft";
+import { deployArguments, type Draft, type SourceFile, toRequest } from "./draft";
 import { Consequences, DryRun, type DryRunProps, notReviewed } from "./DryRun";
-import { type Location, NO_OVERRIDES, overrideFlags, type Overrides, totals } from "./plan";
+import { DEPLOY_EFFECT, type Location, NO_OVERRIDES, overrideFlags, type Overrides, totals } from "./plan";
 import { ONCE } from "./queries";
+import { Remarks } from "./Remarks";
 import { DiffFromVersion, SourceDiff } from "./SourceDiff";
 
 type Program = Schemas["ProgramView"];
@@ -33,17 +35,22 @@ export interface DeployReviewProps {
   onDeployed: () => void;
 }
 
-type ActionsProps = Pick<DeployReviewProps, "draft" | "onDeployed"> & Pick<DryRunProps, "result" | "overrides">;
+type ActionsProps = Pick<DeployReviewProps, "draft" | "first" | "onDeployed"> & Pick<DryRunProps, "result" | "overrides">;
 
 function migrateCommand(draft: Draft, overrides: Overrides): string {
-  return troupe("deploy", draft.entries, "--migrate", overrideFlags(overrides));
+  return troupe("deploy", deployArguments(draft), "--migrate", overrideFlags(overrides));
 }
 
-function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): ReactNode {
+function DeployActions({ draft, first, onDeployed, result, overrides }: ActionsProps): ReactNode {
   const go = useGo();
   const run = useAction(
     async (migrates: boolean) => {
-      const programs = await deploy(draft);
+      // A job can be followed on the screen, so the runs move with the deploy only if its rehearsal requires that.
+      const programs = await deploy(draft).catch(async (error: unknown) => {
+        if (!migrates || toProblem(error).code !== "E-deploy-undecided") throw error;
+        await deploy(draft, overrides);
+        return [];
+      });
       onDeployed();
       return migrates ? migrate(programs, overrides) : [];
     },
@@ -55,7 +62,7 @@ function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): 
   );
   const { movable, blocked } = totals(result.workers ?? []);
   const hasInstances = !result.workers || movable + blocked > 0;
-  const scripts = plural(draft.entries.length, "script");
+  const scripts = plural(first.programs.length, "script");
   return (
     <>
       <ActionButton
@@ -63,10 +70,10 @@ function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): 
         label={hasInstances ? "Deploy only" : "Deploy"}
         icon={hasInstances ? undefined : Rocket}
         permission="deploy"
-        command={troupe("deploy", draft.entries)}
+        command={troupe("deploy", deployArguments(draft))}
         confirm={{
           title: `Deploy ${scripts}?`,
-          body: "New runs use the new version. Running instances keep theirs until you migrate them.",
+          body: DEPLOY_EFFECT,
         }}
         onAction={() => run.mutateAsync(false)}
       />
@@ -159,15 +166,14 @@ export function DeployReview({ draft, first, onEdit, onDeployed }: DeployReviewP
           <Button variant="default" leftSection={<ArrowLeft size={14} />} onClick={() => onEdit()}>
             Edit files
           </Button>
-          <DeployActions draft={draft} onDeployed={onDeployed} result={result} overrides={overrides} />
+          <DeployActions draft={draft} first={first} onDeployed={onDeployed} result={result} overrides={overrides} />
         </>
       }
     >
-      {sideEffects(programs, workers.data?.workers ?? []).map((text) => (
-        <Alert key={text} color="yellow" icon={<TriangleAlert size={16} />}>
-          {text}
-        </Alert>
-      ))}
+      <Remarks
+        warnings={[...sideEffects(programs, workers.data?.workers ?? []), ...(first.warnings ?? [])]}
+        notes={first.notes}
+      />
       <Diagnostics isWarning title={plural(lints.length, "compiler warning")} diagnostics={lints} onShow={onEdit} />
       <DryRun
         result={result}

@@ -17,6 +17,7 @@ import { formatCount } from "../../lib/format";
 import { useGo } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { workerKind } from "../../lib/terms";
+import { DEPLOY_EFFECT } from "./plan";
 import { RecentMigrations } from "./RecentMigrations";
 import { Releases } from "./Releases";
 
@@ -90,7 +91,7 @@ export default function DeploysScreen(): ReactNode {
   return (
     <Page
       title="Deploys"
-      description="New runs use the deployed version of a worker. Running instances keep theirs until you migrate them."
+      description={DEPLOY_EFFECT}
       actions={
         <ActionButton
           primary

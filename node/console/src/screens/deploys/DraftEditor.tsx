@@ -1,5 +1,5 @@
 // Picks, lists and edits the files of a deploy.
-import { ActionIcon, Button, Checkbox, Group, Text, UnstyledButton } from "@mantine/core";
+import { ActionIcon, Button, Checkbox, Group, Stack, Text, Textarea, TextInput, UnstyledButton } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { FileUp, FolderUp, Upload, X } from "lucide-react";
 import { type ReactNode, useRef } from "react";
@@ -11,7 +11,7 @@ import { troupe } from "../../lib/command";
 import { plural } from "../../lib/format";
 import { useUrlState } from "../../lib/navigation";
 import classes from "./deploys.module.css";
-import { type Draft, EXTENSIONS, isPackageFile, readFiles, withFiles } from "./draft";
+import { type Draft, EXTENSIONS, hasManifest, isPackageFile, readFiles, withFiles } from "./draft";
 import { findFile, type Location } from "./plan";
 
 interface DraftProps {
@@ -51,7 +51,7 @@ function FileList({ draft, onChange, active }: DraftProps & { active: string }):
   const setEntry = (name: string, isEntry: boolean): void =>
     onChange({ ...draft, entries: isEntry ? [...draft.entries, name] : entriesExcept(name) });
   const remove = (name: string): void =>
-    onChange({ files: draft.files.filter((file) => file.name !== name), entries: entriesExcept(name) });
+    onChange({ ...draft, files: draft.files.filter((file) => file.name !== name), entries: entriesExcept(name) });
   return (
     <div className={classes.files}>
       <Group px="md" py={8} gap={12} fz="xs" c="dimmed" aria-hidden>
@@ -93,6 +93,30 @@ function FileList({ draft, onChange, active }: DraftProps & { active: string }):
   );
 }
 
+function Variables({ draft, onChange }: DraftProps): ReactNode {
+  return (
+    <Section title="Variables">
+      <Stack gap="sm" maw={640}>
+        <TextInput
+          label="Environment"
+          description="One of the manifest's environments."
+          value={draft.environment}
+          onChange={(event) => onChange({ ...draft, environment: event.currentTarget.value.trim() })}
+        />
+        <Textarea
+          autosize
+          minRows={2}
+          label="Values"
+          description="One NAME=VALUE on each line. They are stored with the program, so leave out secrets."
+          spellCheck={false}
+          value={draft.variables}
+          onChange={(event) => onChange({ ...draft, variables: event.currentTarget.value })}
+        />
+      </Stack>
+    </Section>
+  );
+}
+
 export interface DraftEditorProps extends DraftProps {
   /** The lines that have errors. */
   errors: Location[];
@@ -116,7 +140,7 @@ export function DraftEditor({ draft, onChange, errors, onSubmit }: DraftEditorPr
       <Section
         flush
         title="Files"
-        description="Each entry file becomes a program, together with the files that it imports. For npm packages, add the project's folder."
+        description="Each entry file becomes a program, together with the files that it imports. With no entry chosen, the manifest's entries are deployed. For npm packages, add the project's folder."
         actions={
           <>
             <Picker onPick={upload.mutate} />
@@ -143,6 +167,7 @@ export function DraftEditor({ draft, onChange, errors, onSubmit }: DraftEditorPr
           </EmptyState>
         )}
       </Section>
+      {hasManifest(draft) && <Variables draft={draft} onChange={onChange} />}
     </>
   );
 }

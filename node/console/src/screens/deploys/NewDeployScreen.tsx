@@ -16,7 +16,7 @@ import { useUrlState } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { DeployReview } from "./DeployReview";
 import { Diagnostics, locate } from "./Diagnostics";
-import { type Draft, toRequest } from "./draft";
+import { deployArguments, type Draft, hasManifest, toRequest, variableLines } from "./draft";
 import { DraftEditor } from "./DraftEditor";
 import type { Location } from "./plan";
 import { useVersion } from "./queries";
@@ -52,13 +52,13 @@ interface SourceStepProps {
 
 function SourceStep({ draft, onChange, onCompiled, onShow }: SourceStepProps): ReactNode {
   const check = useMutation({
-    mutationFn: (checked: Draft) =>
+    mutationFn: async (checked: Draft) =>
       api.POST("/v1/programs", { body: { ...toRequest(checked), migrate: { dry_run: true } } }),
     onSuccess: (response, checked) => onCompiled(checked, response),
   });
   const diagnostics = (check.error && toProblem(check.error).diagnostics) ?? [];
   const missing =
-    draft.entries.length === 0 && (draft.files.length > 0 ? "Choose an entry file" : "Add a script first");
+    draft.entries.length === 0 && !hasManifest(draft) && (draft.files.length > 0 ? "Choose an entry file" : "Add a script first");
   return (
     <Page
       title="New deploy"
@@ -71,7 +71,7 @@ function SourceStep({ draft, onChange, onCompiled, onShow }: SourceStepProps): R
           icon={ArrowRight}
           permission="deploy"
           disabledReason={missing}
-          command={missing ? undefined : troupe("deploy", draft.entries, "--dry-run")}
+          command={missing ? undefined : troupe("deploy", deployArguments(draft), "--dry-run")}
           onAction={() => check.mutateAsync(draft)}
         />
       }
@@ -143,5 +143,6 @@ export default function NewDeployScreen(): ReactNode {
   }
   // Without its manifest, the script would lose its variables and webhooks.
   const files = [...(data?.files ?? []), ...(data?.manifest ? [data.manifest] : [])];
-  return <Steps key={data?.program} initial={{ files, entries: data ? [data.file] : [] }} />;
+  const variables = variableLines(data?.variables ?? {});
+  return <Steps key={data?.program} initial={{ files, entries: data ? [data.file] : [], environment: "", variables }} />;
 }

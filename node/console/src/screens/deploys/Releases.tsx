@@ -1,17 +1,17 @@
 // The releases of the namespace's projects, with the instances that run each.
-import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
-import { api, type Schemas } from "../../api/client";
-import { POLL_MS } from "../../api/queries";
+import type { Schemas } from "../../api/client";
 import { type Column, DataTable } from "../../components/DataTable";
 import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { Time } from "../../components/Time";
 import { formatCount } from "../../lib/format";
+import { paths } from "../../lib/paths";
+import { useReleases } from "./queries";
 
 type Release = Schemas["ReleaseView"];
 
-function status({ current, in_progress, restores }: Release): string {
+export function status({ current, in_progress, restores }: Release): string {
   const parts = [current && "current", in_progress && "in progress", restores && `rollback to ${restores}`];
   return parts.filter(Boolean).join(", ") || "—";
 }
@@ -30,12 +30,7 @@ const COLUMNS: Column<Release>[] = [
 ];
 
 export function Releases(): ReactNode {
-  const query = useQuery({
-    queryKey: ["deploys", "releases"],
-    queryFn: ({ signal }) => api.GET("/v1/releases", { signal }),
-    // The node counts the running instances for each request.
-    refetchInterval: 5 * POLL_MS,
-  });
+  const query = useReleases();
   if (query.isPending || query.data?.releases.length === 0) return null;
   return (
     <Section title="Releases" flush>
@@ -46,6 +41,7 @@ export function Releases(): ReactNode {
             rows={releases}
             columns={COLUMNS}
             rowId={({ project, number }) => `${project}/${number}`}
+            rowHref={({ project, number }) => paths.release(project, number)}
             maxHeight={280}
           />
         )}

@@ -2,8 +2,9 @@
 import { notifications } from "@mantine/notifications";
 import { api, type Schemas } from "../../api/client";
 import { notifySuccess } from "../../api/useAction";
+import { plural } from "../../lib/format";
 import { type Draft, isPackageFile, type SourceFile, toRequest } from "./draft";
-import { findFile, type Overrides } from "./plan";
+import { findFile, type Overrides, totals } from "./plan";
 
 type Program = Schemas["ProgramView"];
 
@@ -39,25 +40,40 @@ export function sideEffects(programs: Program[], deployed: Schemas["DeployedWork
   });
 }
 
-/** Deploys a draft. The warnings that only a real deploy reports stay on the screen until they are closed. */
-export async function deploy(draft: Draft): Promise<Program[]> {
+/** Says which instances a deploy or rollback has left on their earlier code. */
+export function leftBehind({ migrated = [], stranded = [] }: Schemas["DeployResponse"]): string[] {
+  const { blocked } = totals(migrated);
+  return [
+    ...(blocked > 0 ? [`${plural(blocked, "instance")} could not move.`] : []),
+    ...stranded.map(({ name, instances, why }) => `${plural(instances, "instance")} of ${name} cannot go back: ${why}`),
+  ];
+}
+
+/** Shows warnings until the user closes them. */
+export function notifyWarnings(warnings: string[]): void {
+  if (warnings.length > 0) notifications.show({ color: "yellow", message: warnings.join(" "), autoClose: false });
+}
+
+/** Deploys a draft, and reports what only a real deploy finds. With `overrides`, the same request migrates the runs. */
+export async function deploy(draft: Draft, overrides?: Overrides): Promise<Program[]> {
+  const response = await api.POST("/v1/programs", { body: { ...toRequest(draft), migrate: overrides } });
   const {
     programs,
     replaced = [],
     obsolete = [],
     unserved,
     services = [],
-  } = await api.POST("/v1/programs", { body: toRequest(draft) });
+  } = response;
   notifySuccess(`Deployed ${programs.map(({ file }) => file).join(", ")}`);
   const absent = unserved.filter(
     (name) => !services.some((service) => service.name === name && service.served == null),
   );
-  const warnings = [
+  notifyWarnings([
+    ...leftBehind(response),
     ...replaced.flatMap(({ name, lost }) => lost.map((option) => `${name} no longer has the option “${option}”.`)),
     ...obsolete.map(({ name }) => `${name} is no longer defined, but stays deployed until you undeploy it.`),
     ...absent.map((name) => `No worker or service answers ${name} yet.`),
-  ];
-  if (warnings.length > 0) notifications.show({ color: "yellow", message: warnings.join(" "), autoClose: false });
+  ]);
   return programs;
 }
 

@@ -7,9 +7,17 @@ export type SourceFile = Schemas["SourceFile"];
 
 export interface Draft {
   files: SourceFile[];
-  /** The names of the files that become programs. */
+  /** The names of the files that become programs. Without any, those that the manifest lists do. */
   entries: string[];
+  /** The environment of the manifest, or an empty string. */
+  environment: string;
+  /** Lines of the form `NAME=VALUE`. */
+  variables: string;
 }
+
+const MANIFEST = "troupe.project.json";
+
+export const hasManifest = ({ files }: Pick<Draft, "files">): boolean => files.some(({ name }) => name === MANIFEST);
 
 export const EXTENSIONS = [".js", ".mjs", ".cjs", ".ts", ".mts", ".cts", ".json"];
 /** The node's limit for the body of a deploy request. */
@@ -67,7 +75,7 @@ function guessEntries(files: SourceFile[]): string[] {
   ]);
   const imported = new Set(imports.map(([, path = ""]) => stem(path)));
   const isEntry = ({ name, source }: SourceFile): boolean =>
-    !imported.has(stem(name)) && /\b(act|reactive)\s*[(<]|^export\s+[*{]/m.test(source);
+    !imported.has(stem(name)) && /\b(act|actor|reactive|workflow)\s*[(<]|^export\s+[*{]/m.test(source);
   return (scripts.length === 1 ? scripts : scripts.filter(isEntry)).map(({ name }) => name);
 }
 
@@ -76,12 +84,43 @@ export function withFiles(draft: Draft, added: SourceFile[]): Draft {
   const known = new Set(draft.files.map(({ name }) => name));
   const byName = new Map([...draft.files, ...added].map((file) => [file.name, file]));
   const files = [...byName.values()].toSorted((one, other) => one.name.localeCompare(other.name));
-  return { files, entries: [...draft.entries, ...guessEntries(files).filter((name) => !known.has(name))] };
+  // The node reads the entries of a project from its manifest.
+  const listsEntries = files.some(({ name, source }) => name === MANIFEST && source.includes('"entries"'));
+  const guessed = listsEntries ? [] : guessEntries(files).filter((name) => !known.has(name));
+  return { ...draft, files, entries: [...draft.entries, ...guessed] };
 }
 
-export function toRequest({ files, entries }: Draft): Schemas["DeployRequest"] {
+/** Returns the lines for the variables of a deployed version. A line cannot hold a line break, so such a value is JSON. */
+export function variableLines(variables: Record<string, string>): string {
+  const line = (value: string): string => (/^"|[\r\n]/.test(value) ? JSON.stringify(value) : value);
+  return Object.entries(variables)
+    .map(([name, value]) => `${name}=${line(value)}`)
+    .join("\n");
+}
+
+function parseVariable(line: string): [name: string, value: string] {
+  const [, name, value] = /^(\w+)=(.*)$/.exec(line) ?? [];
+  const invalid = (): Error =>
+    localError(400, "Invalid variable", "Write each as NAME=VALUE. A value in double quotes is a JSON string.");
+  if (name === undefined || value === undefined) throw invalid();
+  try {
+    return [name, value.startsWith('"') ? (JSON.parse(value) as string) : value];
+  } catch {
+    throw invalid();
+  }
+}
+
+/** Returns the arguments of `troupe deploy` that select the same scripts and environment. */
+export function deployArguments({ entries, environment }: Draft): string[] {
+  return environment ? [...entries, "--environment", environment] : entries;
+}
+
+export function toRequest({ files, entries, environment, variables }: Draft): Schemas["DeployRequest"] {
   return {
     files: files.filter(({ name }) => entries.includes(name)),
     modules: files.filter(({ name }) => !entries.includes(name)),
+    whole_project: entries.length === 0,
+    environment: environment || undefined,
+    variables: Object.fromEntries(variables.split("\n").filter(Boolean).map(parseVariable)),
   };
 }

@@ -124,3 +124,6 @@ export function totals(workers: Schemas["MigratedView"][]): Totals {
   for (const wait of workers.flatMap((worker) => worker.waits)) sum[wait.to ? "movable" : "blocked"] += wait.instances;
   return sum;
 }
+
+export const DEPLOY_EFFECT =
+  "New runs use the deployed version, and actors switch to it before their next method. Other running instances keep theirs until you migrate them.";

@@ -18,6 +18,15 @@ export function useVersions(name: string): UseQueryResult<Schemas["VersionPage"]
   });
 }
 
+export function useReleases(): UseQueryResult<Schemas["ReleasePage"]> {
+  return useQuery({
+    queryKey: ["deploys", "releases"],
+    queryFn: ({ signal }) => api.GET("/v1/releases", { signal }),
+    // The node counts the running instances for each request.
+    refetchInterval: 5 * POLL_MS,
+  });
+}
+
 /** Returns the source and interface of a version. The query is disabled without a hash. */
 export function useVersion(name: string, hash: string | undefined): UseQueryResult<Schemas["VersionDetails"]> {
   return useQuery({

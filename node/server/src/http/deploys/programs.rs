@@ -8,7 +8,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use cluster::message::ProgramId;
-use compiler::modules::normalize;
+use compiler::modules::{FileSet, MANIFEST, Project, normalize};
 use tracing::Instrument;
 use transport::{Address, Namespace};
 
@@ -249,7 +249,7 @@ pub(in crate::http) fn deploy_request(body: &Body) -> Result<DeployRequest, Gate
 
 /// Collects the files of a request by their normalized paths.
 pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, GatewayError> {
-    if request.files.is_empty() {
+    if request.files.is_empty() && !request.whole_project {
         return Err(GatewayError::BadRequest(
             "the request has no files".to_owned(),
         ));
@@ -288,7 +288,37 @@ pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, Gatewa
             .packages
             .insert(key, normalize(&link.directory));
     }
+    if scripts.entries.is_empty() {
+        scripts.entries = project_entries(&scripts.files)?;
+    }
     Ok(scripts)
+}
+
+/// Returns the scripts that the manifest at the root of the files lists.
+fn project_entries(files: &FileSet) -> Result<Vec<String>, GatewayError> {
+    let refuse = |detail: String| Err(GatewayError::BadRequest(detail));
+    let project = match Project::of(MANIFEST, files) {
+        Ok(Some(project)) if !project.entries.is_empty() => project,
+        Ok(_) => {
+            return refuse(format!(
+                "choose an entry file, or list `entries` in {MANIFEST}"
+            ));
+        }
+        // Compiling any file of the project reports the error.
+        Err(_) => return Ok(vec![MANIFEST.to_owned()]),
+    };
+    let mut entries = std::collections::BTreeSet::new();
+    for entry in &project.entries {
+        let found = project.expand(entry, files);
+        // Skipping a misspelt entry would make its workers obsolete.
+        if found.is_empty() {
+            return refuse(format!(
+                "the entry `{entry}` of {MANIFEST} matches no script"
+            ));
+        }
+        entries.extend(found);
+    }
+    Ok(Vec::from_iter(entries))
 }
 
 fn program(gateway: &Gateway, deployed: &Deployed) -> ProgramView {

@@ -55,6 +55,7 @@ pub(in crate::http) async fn show(
             name: compiler::modules::MANIFEST.to_owned(),
             source,
         }),
+        variables: compiler::given_variables(&program),
         options: options(worker),
         queries: program.queries(name.name()),
         handlers: worker

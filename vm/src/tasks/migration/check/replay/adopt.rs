@@ -128,11 +128,15 @@ impl Replay<'_> {
         actual: &Table,
     ) -> Option<String> {
         let is_in_open_step = |table: &Table, action: &Action| {
-            let record = action.key.and_then(|key| table.ledger.request_with_key(key));
+            let record = action
+                .key
+                .and_then(|key| table.ledger.request_with_key(key));
             action.step.is_some() && record.is_some()
         };
         let (old, _) = self.pairs.iter().find(|(old, new)| {
-            !old.is_harmless() && is_in_open_step(self.table(), new) && !is_in_open_step(actual, old)
+            !old.is_harmless()
+                && is_in_open_step(self.table(), new)
+                && !is_in_open_step(actual, old)
         })?;
         Some(old.subject())
     }
