@@ -127,7 +127,7 @@ def deploy_sides(page: Page, diffs: dict[str, str], removed: str) -> None:
     for name, diff in diffs.items():
         side = "".join(line[1:] for line in diff.splitlines(keepends=True) if line[0] != removed)
         page.write(f"{name}.js", MIGRATION_IMPORTS + MIGRATIONS[name][1].replace("DIFF", side))
-        page.run(f"troupe deploy {name}.js --migrate")
+        page.run(f"troupe deploy {name}.js --migrate", status=int((name, removed) == ("Stages", "-")))
 
 
 def finish(page: Page, name: str) -> Any:

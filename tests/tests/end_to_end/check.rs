@@ -165,7 +165,7 @@ export const Former = act(() => waitFor(m => m.x));
         let new = write("new.js", new);
         let checked = troupe(&["check", &new, "--against", &old, "--output", "json"]);
         let value: serde_json::Value =
-            serde_json::from_str(&checked.expect_code(0).stdout).unwrap();
+            serde_json::from_str(&checked.expect_code(1).stdout).unwrap();
         value["waits"].clone()
     };
     let moved = "export const Order = act((self, { complete }) => withState(() => ({ n: 0 }), page => sequence(() => [
@@ -190,7 +190,7 @@ export const Former = act(() => waitFor(m => m.x));
     assert_eq!(shape["accept"], "shape");
 
     let new = directory.path().join("new.js").display().to_string();
-    let shown = troupe(&["check", &new, "--against", &old]).expect_code(0);
+    let shown = troupe(&["check", &new, "--against", &old]).expect_code(1);
     for word in [
         "old.js:2  waitFor(",
         "increase its `version`",

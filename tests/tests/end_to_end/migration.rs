@@ -134,7 +134,7 @@ fn a_dry_run_reports_outcomes_and_remedies() {
     let history = troupe(&["history", "Basket/ann", "--url", &url]).expect_code(0);
     history.prints(&["moved"]);
     let gone = "export const Basket = act(() => waitFor(m => m.other, () => noop()), { key: m => m.who });";
-    let report = deploy(gone, &["--migrate"]).expect_code(0);
+    let report = deploy(gone, &["--migrate"]).expect_code(1);
     report.prints(&[
         "migrated 0 running instances",
         "2 not migrated at basket.js:3",

@@ -65,7 +65,7 @@ pub(super) fn invented(service: &str) -> Data {
 }
 
 /// Returns the parts of a request that give it its meaning. Headers hold keys and credentials.
-fn contents(service: &str, request: Data) -> Data {
+fn contents(service: &str, request: &Data) -> Data {
     if service != HTTP {
         return request.to_plain_without_loss();
     }
@@ -96,7 +96,7 @@ impl ExternalServices for Answers {
         let recorded = self.0.note_request(
             &sender,
             &Destination::of(service, &message),
-            &contents(service, message),
+            &contents(service, &message),
         );
         let answer = || recorded.unwrap_or_else(|| Body::from_data(invented(service)));
         Some(RequestEvent::Answer(request.call.map(|_| answer())))

@@ -193,7 +193,7 @@ impl SampleRequest {
         {
             match query::instance_without_snapshot(reader, address)? {
                 Some(view) if view.status == InstanceStatus::Completed => {
-                    ended.push((view.started_ms, view.address, view.step))
+                    ended.push((view.started_ms, view.address, view.step));
                 }
                 Some(view) if view.status == InstanceStatus::Running => {
                     let age = if is_actor {

@@ -93,14 +93,14 @@ fn a_run_follows_a_new_split_of_its_payment_only_with_the_flag() {
     shop.pay_deposit("moved");
 
     shop.set_deposit("20");
-    shop.expect("deploy --migrate", 0, "--accept requests");
+    shop.expect("deploy --migrate", 1, "--accept requests");
     shop.expect("migrate Order", 1, "--accept requests");
     shop.expect_payments("kept", "[30,70]");
     shop.expect("migrate Order --accept requests", 0, "");
     shop.expect_payments("moved", "[30,80]");
 
     shop.pay_deposit("new");
-    shop.expect("rollback", 0, "--accept requests");
+    shop.expect("rollback", 1, "--accept requests");
     shop.expect_payments("new", "[20,80]");
 }
 

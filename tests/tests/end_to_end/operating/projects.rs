@@ -147,8 +147,10 @@ fn a_deploy_notices_renamed_and_removed_workers() {
     shop.expect("", "deploy a/index.js", 0, "First");
     assert!(!shop.run("", "deploy b/index.js").stderr.contains("First"));
     shop.write_job("a/index.js", "Third");
-    shop.expect("", "deploy a/index.js", 0, "no longer defines First");
+    shop.expect("", "deploy a/index.js", 1, "First, whose schedule would");
     shop.expect("", "deploy a/index.js --prune", 1, "belongs to no project");
+    shop.expect("", "undeploy First", 0, "");
+    shop.expect("", "deploy a/index.js", 0, "Third");
 }
 
 #[test]

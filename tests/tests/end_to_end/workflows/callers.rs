@@ -48,7 +48,8 @@ fn a_deploy_names_the_live_callers_and_formerly_makes_their_calls_work() {
     let changed = reordered()
         .replace("charge(", "take(")
         .replace("refund(", "giveBack(")
-        .replace("(due, ", "(due, tax = 0, ");
+        .replace("(due, ", "(due, tax = 0, ")
+        .replace("[7]", "[0, 7]");
     let refused = shop.deploy(&changed).expect_code(1);
     assert!(!refused.stderr.contains("charge"), "{}", refused.stderr);
     refused.reports(&[

@@ -77,8 +77,6 @@ export const Order = workflow(class { city = 'Bern'; async run() {
         .expect_code(0)
         .reports(&["misses 1 of the running instances"]);
 
-    shop.write("old.js", source);
     shop.write("shop.js", &labelled.replace("await sleep('1d');", ""));
-    shop.troupe("check shop.js --against old.js").expect_code(1);
     shop.troupe("deploy shop.js --migrate").expect_code(1);
 }

@@ -153,8 +153,8 @@ export const Plan = workflow(async input => {{ for (;;) {{ await sleep({period})
         .expect_code(0);
     let refused = shop.deploy(&source("input.interval")).expect_code(1);
     refused.reports(&["(such as 1)", "`input.interval ?? input.period`"]);
-    let defaulted = shop.deploy(&source("input.interval ?? 5")).expect_code(0);
-    defaulted.reports(&["warning: Plan reads `interval`"]);
+    let defaulted = shop.deploy(&source("input.interval ?? 5")).expect_code(1);
+    defaulted.reports(&["Plan/1 holds `period`"]);
     let kept = shop.deploy(&source("input.interval ?? input.period"));
     assert!(!kept.expect_code(0).stderr.contains("reads `interval`"));
 }

@@ -1,6 +1,7 @@
 //! Rehearses a deploy on this node: collects the sample and the plans, and runs [`sandbox::rehearsal`] within a time limit.
 
 use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -259,10 +260,8 @@ impl Deployment {
         id: ProgramId,
         of: &Address,
     ) -> Result<(), GatewayError> {
-        if !change.programs.contains_key(&id) {
-            change
-                .programs
-                .insert(id, self.gateway.program(id, of).await?);
+        if let Entry::Vacant(entry) = change.programs.entry(id) {
+            entry.insert(self.gateway.program(id, of).await?);
         }
         Ok(())
     }

@@ -37,7 +37,7 @@ pub(in crate::http) async fn problems(
         }
         Ok::<_, GatewayError>(())
     };
-    let groups = Vec::from_iter(page.problems.iter_mut().map(|it| hide_tokens(it)));
+    let groups = Vec::from_iter(page.problems.iter_mut().map(hide_tokens));
     futures::future::try_join_all(groups).await?;
     Ok(Json(page))
 }
