@@ -18,8 +18,8 @@ pub struct ContactPage {
     pub children: BTreeSet<Address>,
     /// The workflows that it has asked to start, each with the id of that request. They are also recipients.
     pub starts: Vec<(Address, MessageId)>,
-    /// The input of the first step, by which the starter of a workflow is known.
-    pub first_input: Option<MessageId>,
+    /// The cause of the first step, by which the starter of a workflow is known.
+    pub first_cause: Option<MessageId>,
     /// The instances that it has called, sent to or answered. They can include children.
     pub recipients: BTreeSet<Address>,
     /// Whether others may be missing, because steps were removed or did not record all their calls.
@@ -41,7 +41,7 @@ pub fn contacts(
     let next = steps.last().map(|(number, _)| number + 1);
     let mut page = ContactPage {
         is_partial: record.history_first > 1,
-        first_input: steps.first().map(|(_, step)| step.stamp.id),
+        first_cause: steps.first().and_then(|(_, step)| step.stamp.cause),
         next: next.filter(|next| *next <= record.step),
         ..ContactPage::default()
     };

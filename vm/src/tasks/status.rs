@@ -10,7 +10,7 @@ use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::data::{Address, Data, FunctionIndex};
 use js::image::layout::{coroutine, promise, wait};
-use js::image::{Class, Flags, Slot};
+use js::image::{Class, Flags, HeapNode, Slot};
 
 impl Tasks {
     pub(crate) fn accepts_messages(&self) -> bool {
@@ -65,6 +65,24 @@ impl Tasks {
             is_unsettled.then(|| recorded_key(salt, &name))
         });
         keys.collect()
+    }
+
+    /// Returns the keys of the requests that unfinished steps have recorded, and whether those have inner steps.
+    pub(crate) fn journaled_keys(&self, salt: Option<KeySalt>) -> (BTreeSet<StepKey>, bool) {
+        let child = |node: &HeapNode, name: &str| {
+            self.node(node.properties.get(&name.into())?.value.as_node()?)
+        };
+        let keys = self.image.nodes().filter_map(|request| {
+            request.properties.get(&"sends".into())?;
+            child(child(request, "step")?, "journal")?;
+            Some(recorded_key(salt, &super::backoffs::text(request, "key")?))
+        });
+        let mut journals = self.image.nodes().filter_map(|step| {
+            step.properties.get(&"caller".into())?;
+            child(step, "journal")
+        });
+        let has_inner_steps = journals.any(|journal| child(journal, "steps").is_some());
+        (keys.collect(), has_inner_steps)
     }
 
     /// Iterates over the open calls, including those of awaited and cancelled children.

@@ -128,7 +128,7 @@ impl Run {
         run
     }
 
-    /// Delivers an input: `timer`, `cancel`, `prune`, a call such as `add(2)`, or JSON, which answers `Inbox` or else is a message.
+    /// Delivers an input: `timer`, `last-timer`, `cancel`, `prune`, a call such as `add(2)`, or JSON, which answers `Inbox` or else is a message.
     ///
     /// The oldest open call ends with `reply`, `refuse`, or an HTTP response such as `status=200`.
     fn step(&mut self, program: &Program, input: &str) {
@@ -136,6 +136,9 @@ impl Run {
         let input = match (input, input.split_once('(')) {
             ("timer", _) => Input::Timer {
                 timer: self.timers.pop_front().expect("a timer is set"),
+            },
+            ("last-timer", _) => Input::Timer {
+                timer: self.timers.pop_back().expect("a timer is set"),
             },
             ("prune", _) => return self.history.clear(),
             ("cancel", _) => Input::Cancel,

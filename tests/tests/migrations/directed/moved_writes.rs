@@ -18,15 +18,14 @@ const OTHER_EDITS: [[&str; 3]; 3] = [
 ];
 
 /// The run waits in the first try, or between the tries.
-const INPUTS: [&str; 2] = ["reply | timer timer", "reply timer | timer"];
+const INPUTS: [&str; 2] = ["reply | refuse last-timer", "reply refuse | last-timer"];
 
 fn script(start: &str, [before, inside]: [&str; 2]) -> String {
     function(&format!(
         "{start} {before}
         await step('ship', async () => {{
           {inside}
-          await sleep(5);
-          throw new Error('later');
+          await shop.ship();
         }}, {{ classify: () => 'transient' }});
         return n;"
     ))
@@ -48,7 +47,8 @@ fn a_write_that_moves_into_or_out_of_a_waiting_step_is_made_once() {
                     PLACES[from], PLACES[to]
                 );
                 if !log.starts_with("stays: ") {
-                    repeated.extend(log.contains("Bank:charge").then_some(case));
+                    let is_right = log.contains("Shop:ship") && !log.contains("Bank:charge");
+                    repeated.extend((!is_right).then_some(case));
                 } else if from == to || old_start == new_start {
                     refused.push(case);
                 }

@@ -128,7 +128,7 @@ pub enum Blocker {
     #[error("this run has {0}")]
     Outdated(String),
     /// A write that the run has made is now part of a step that is still open, and has no record of it.
-    #[error("{0} has moved into an unfinished step, whose next try would repeat it")]
+    #[error("{0} has a new place in an unfinished step, whose next try would repeat it")]
     MovedIntoStep(String),
 }
 

@@ -63,7 +63,7 @@ impl Administration {
                 let workflow = stored(workflow)?;
                 let first =
                     gateway.read(gateway.shard_of(&workflow)?, Contacts(workflow.clone(), 0));
-                if first.await?.first_input == Some(*request) {
+                if first.await?.first_cause == Some(*request) {
                     page.children.insert(workflow);
                 }
             }

@@ -210,7 +210,7 @@ impl<'a> TaskChecker<'a> {
                     of_replay == of_run
                         || (has_unsent_recall && of_run.iter().all(|it| of_replay.contains(it)))
                 });
-                if let Some(write) = replay.write_moved_into_step(actual) {
+                if let Some(write) = replay.write_moved_into_step() {
                     Err(Blocker::MovedIntoStep(write))
                 } else if is_there || self.is_placed() {
                     Ok(Move::Relinked(moved))

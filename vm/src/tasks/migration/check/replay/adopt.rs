@@ -121,23 +121,18 @@ impl Replay<'_> {
         findings.collect()
     }
 
-    /// Names a write that an open step of the replay has recorded, and none of the run. Only an adopted replay keeps that
-    /// record, so the next try of a relinked step would perform it again.
-    pub(in crate::tasks::migration::check) fn write_moved_into_step(
-        &self,
-        actual: &Table,
-    ) -> Option<String> {
-        let is_in_open_step = |table: &Table, action: &Action| {
-            let record = action
-                .key
-                .and_then(|key| table.ledger.request_with_key(key));
-            action.step.is_some() && record.is_some()
+    /// Names a write that has moved into or within an unfinished step. Only an adopted replay has its record in the new
+    /// place, so the next try of a relinked step would perform it again.
+    pub(in crate::tasks::migration::check) fn write_moved_into_step(&self) -> Option<String> {
+        let tasks = self.run.tasks.as_deref()?;
+        let (keys, has_inner_steps) = tasks.journaled_keys(self.run.core.key_salt);
+        // A completed inner step has no records of its requests.
+        let is_in_open_step = |action: &Action| {
+            action.step.is_some()
+                && (has_inner_steps || action.key.is_some_and(|it| keys.contains(&it)))
         };
-        let (old, _) = self.pairs.iter().find(|(old, new)| {
-            !old.is_harmless()
-                && is_in_open_step(self.table(), new)
-                && !is_in_open_step(actual, old)
-        })?;
+        let mut moved = self.pairs.iter().filter(|(old, new)| old.key != new.key);
+        let (old, _) = moved.find(|(old, new)| !old.is_harmless() && is_in_open_step(new))?;
         Some(old.subject())
     }
 
