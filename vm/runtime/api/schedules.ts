@@ -23,10 +23,12 @@ const DRAINED_MAX = 16;
 const INTERVAL_MIN = 1000;
 /** How long before a distant time it is computed again, in case the rules of its time zone have changed. */
 const REVIEW_BEFORE = 26 * 3_600_000;
+/** The longest delay of a timer: 100 years. */
+const DELAY_MAX = 36_525 * 86_400_000;
 const TIMES = ["cron", "every", "at", "after"];
 
 const { send } = runtime.api;
-const setTimer = setTimeout as unknown as (callback: (name: string) => void, delay: number, name: string) => number;
+const setTimer = setTimeout as unknown as (callback: (name: string) => void, delay: string, name: string) => number;
 
 interface Recurrence {
   method: string;
@@ -120,8 +122,10 @@ function storedName(given: string): string {
 function arm(name: string, own: Schedule): void {
   let delay = (own.next?.getTime() ?? 0) - Date.now();
   if (own.timeZone && delay > 2 * REVIEW_BEFORE) delay -= REVIEW_BEFORE;
+  // As a number, a delay of decades would be taken for a timestamp.
+  const duration = `${Math.min(Math.max(delay, 0), DELAY_MAX)}ms`;
   // Outside all scopes, no cancellation of a handler clears the timer.
-  own.timer = own.next ? runtime.runIn(undefined as never, () => setTimer(fire, delay, name)) : undefined;
+  own.timer = own.next ? runtime.runIn(undefined as never, () => setTimer(fire, duration, name)) : undefined;
 }
 
 /** Returns the state, in which a restarted actor finds the schedules of its previous run. */

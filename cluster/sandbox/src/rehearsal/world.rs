@@ -181,12 +181,18 @@ impl Worlds {
     ) -> Result<(), SandboxError> {
         if let Some(program) = scripts.program(instance.view.program) {
             self.director.observe(program);
+            let deployed = scripts
+                .change
+                .deployed
+                .get_key_value(instance.view.address.name());
             for world in [&mut self.old, &mut self.mixed] {
-                world.deploy(program, &[])?;
+                // An actor starts in the program of its name, which must therefore be that of its snapshot for now.
+                world.deploy(program, deployed.map(|(name, _)| name.as_str()).as_slice())?;
                 restore(world, &self.runs, scripts, instance)?;
+                activate(world, deployed)?;
             }
         }
-        sweep(&mut self.mixed, scripts)?;
+        deploy(&mut self.mixed, scripts)?;
         self.new.take();
         self.add_holder(scripts, instance)
     }

@@ -143,3 +143,28 @@ fn a_rollback_reports_a_misread_value_and_proceeds() {
         .expect_code(0)
         .reports(&["misreads", "holds `amount`"]);
 }
+
+#[test]
+fn a_called_actor_that_is_not_in_the_sample_is_rehearsed_too() {
+    let source = "import { actor, remote, schedule, sleep, step, workflow } from 'troupe';
+export const Prices = actor(class {
+  open() { schedule.set('close', { at: new Date(Date.now() + 50 * 365 * 86_400_000) }); }
+  close() {}
+  quote() { return { net: 500 }; }
+});
+export const Order = workflow(async () => {
+  await sleep('1d');
+  const quotes = [];
+  for (const key of [1, 2, 3]) quotes.push(await remote(Prices, key).quote());
+  await step('charge', () => fetch('https://bank.example', { method: 'POST', body: `${quotes.map(it => it.net)}` }));
+});";
+    let shop = Shop::with(source);
+    for key in 1..=3 {
+        shop.troupe(&format!("call Prices/{key} open"))
+            .expect_code(0);
+    }
+    shop.troupe("start Order --key 1 --wait turn")
+        .expect_code(0);
+    let refused = shop.deploy(&source.replace("net", "gross")).expect_code(1);
+    refused.reports(&["failed its rehearsal", "`net`"]);
+}

@@ -35,7 +35,8 @@ export interface DeployReviewProps {
   onDeployed: () => void;
 }
 
-type ActionsProps = Pick<DeployReviewProps, "draft" | "first" | "onDeployed"> & Pick<DryRunProps, "result" | "overrides">;
+type ActionsProps = Pick<DeployReviewProps, "draft" | "first" | "onDeployed"> &
+  Pick<DryRunProps, "result" | "overrides">;
 
 function migrateCommand(draft: Draft, overrides: Overrides): string {
   return troupe("deploy", deployArguments(draft), "--migrate", overrideFlags(overrides));

@@ -58,7 +58,9 @@ function SourceStep({ draft, onChange, onCompiled, onShow }: SourceStepProps): R
   });
   const diagnostics = (check.error && toProblem(check.error).diagnostics) ?? [];
   const missing =
-    draft.entries.length === 0 && !hasManifest(draft) && (draft.files.length > 0 ? "Choose an entry file" : "Add a script first");
+    draft.entries.length === 0 &&
+    !hasManifest(draft) &&
+    (draft.files.length > 0 ? "Choose an entry file" : "Add a script first");
   return (
     <Page
       title="New deploy"
@@ -144,5 +146,7 @@ export default function NewDeployScreen(): ReactNode {
   // Without its manifest, the script would lose its variables and webhooks.
   const files = [...(data?.files ?? []), ...(data?.manifest ? [data.manifest] : [])];
   const variables = variableLines(data?.variables ?? {});
-  return <Steps key={data?.program} initial={{ files, entries: data ? [data.file] : [], environment: "", variables }} />;
+  return (
+    <Steps key={data?.program} initial={{ files, entries: data ? [data.file] : [], environment: "", variables }} />
+  );
 }

@@ -67,7 +67,13 @@ export function ReleaseRollback({ release: { project, number } }: { release: Sch
     >
       <Remarks warnings={data?.warnings} notes={data?.notes} />
       {canDeploy ? (
-        <DryRun result={result} filesOf={() => []} commandFor={commandFor} overrides={overrides} onChange={setOverrides} />
+        <DryRun
+          result={result}
+          filesOf={() => []}
+          commandFor={commandFor}
+          overrides={overrides}
+          onChange={setOverrides}
+        />
       ) : (
         <Forbidden permission="deploy" />
       )}

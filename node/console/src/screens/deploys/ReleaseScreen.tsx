@@ -60,7 +60,11 @@ function Changes({ name, program, before }: Worker): ReactNode {
     <QueryState query={useVersion(name, program)}>
       {({ file, files }) => (
         <Section flush title={`Changes to the program ${file}`}>
-          {before ? <DiffFromVersion name={name} hash={before} files={files} /> : <SourceDiff before={[]} after={files} />}
+          {before ? (
+            <DiffFromVersion name={name} hash={before} files={files} />
+          ) : (
+            <SourceDiff before={[]} after={files} />
+          )}
         </Section>
       )}
     </QueryState>
@@ -70,14 +74,12 @@ function Changes({ name, program, before }: Worker): ReactNode {
 function Details({ release, previous }: { release: Release; previous?: Release }): ReactNode {
   const go = useGo();
   const { project, number } = release;
-  const workers = Object.keys({ ...release.workers, ...previous?.workers }).map(
-    (name): Worker => ({
-      name,
-      program: release.workers[name],
-      before: previous?.workers[name],
-      running: release.running[name] ?? 0,
-    }),
-  );
+  const workers = Object.keys({ ...release.workers, ...previous?.workers }).map((name): Worker => ({
+    name,
+    program: release.workers[name],
+    before: previous?.workers[name],
+    running: release.running[name] ?? 0,
+  }));
   // The workers of one file share a program.
   const changed = new Map(workers.filter((it) => it.program && it.program !== it.before).map((it) => [it.program, it]));
   return (

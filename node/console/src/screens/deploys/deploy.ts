@@ -57,13 +57,7 @@ export function notifyWarnings(warnings: string[]): void {
 /** Deploys a draft, and reports what only a real deploy finds. With `overrides`, the same request migrates the runs. */
 export async function deploy(draft: Draft, overrides?: Overrides): Promise<Program[]> {
   const response = await api.POST("/v1/programs", { body: { ...toRequest(draft), migrate: overrides } });
-  const {
-    programs,
-    replaced = [],
-    obsolete = [],
-    unserved,
-    services = [],
-  } = response;
+  const { programs, replaced = [], obsolete = [], unserved, services = [] } = response;
   notifySuccess(`Deployed ${programs.map(({ file }) => file).join(", ")}`);
   const absent = unserved.filter(
     (name) => !services.some((service) => service.name === name && service.served == null),
