@@ -112,17 +112,17 @@ test("runs whose past differs are refused, and move with a warning once accepted
   await button(page, "Review changes").click();
   await expect(refusals).toHaveText(differences);
   await expect(warnings).toHaveCount(0);
-  await expect(proceed).toContainText("troupe deploy invoice.js --migrate --accept requests,values ");
+  await expect(proceed).toContainText("troupe deploy invoice.js --migrate --accept values ");
   await checkScreen(page, "deploy-differences");
-  await expect(button(page, "Accept risks: requests, recompute")).toHaveCount(2);
+  await expect(button(page, "Accept risk: recompute")).toHaveCount(2);
 
   await confirm(page, "Deploy and migrate");
   await expect(page.getByText("2 could not be migrated.")).toBeVisible();
   await expect(refusals).toHaveText(differences);
-  await expect(proceed).toContainText(/troupe migrate Invoice --to \w+ --accept requests,values /);
+  await expect(proceed).toContainText(/troupe migrate Invoice --to \w+ --accept values /);
 
   await button(page, "Review remaining instances").click();
-  await confirm(page, "Accept all: requests, values", "Accept risks");
+  await confirm(page, "Accept all: values", "Accept risk");
   await expect(page.getByText("2 instances will migrate (2 with a warning).")).toBeVisible();
   await confirm(page, "Migrate");
   await expect(page.getByText("Migrated 2 instances (2 with a warning).")).toBeVisible();

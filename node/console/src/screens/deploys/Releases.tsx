@@ -2,6 +2,7 @@
 import type { ReactNode } from "react";
 import type { Schemas } from "../../api/client";
 import { type Column, DataTable } from "../../components/DataTable";
+import { AppLink } from "../../components/links";
 import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { Time } from "../../components/Time";
@@ -22,7 +23,11 @@ function running(release: Release): string {
 }
 
 const COLUMNS: Column<Release>[] = [
-  { id: "release", header: "Release", cell: ({ project, number }) => `${project} ${number}` },
+  {
+    id: "release",
+    header: "Release",
+    cell: ({ project, number }) => <AppLink href={paths.release(project, number)}>{`${project} ${number}`}</AppLink>,
+  },
   { id: "status", header: "Status", cell: status },
   { id: "deployed", header: "Deployed", hideBelow: "sm", cell: (release) => <Time ms={release.deployed_ms} /> },
   { id: "by", header: "By", hideBelow: "md", cell: (release) => release.deployed_by ?? "—" },

@@ -33,7 +33,7 @@ export function SourceDiff({ before, after }: { before: SourceFile[]; after: Sou
   if (changed.length === 0) {
     return (
       <Text p="md" size="sm" c="dimmed">
-        The source files are identical. Packages are not compared.
+        The source files are identical. Packages and variables are not compared.
       </Text>
     );
   }
