@@ -108,6 +108,25 @@ fn a_label_is_sorted_by_its_type_and_found_by_its_text() {
 }
 
 #[test]
+fn a_misspelt_label_is_refused_beside_a_worker_that_computes_its_labels() {
+    let shop = Shop::with(
+        "import { actor } from 'troupe';
+        export const Order = actor(class { touch() {} }, { labels: () => ({ tenant: 'acme', vip: true }) });
+        export const Note = actor(class { tags = { tenants: 2 }; touch() {} }, { labels: note => ({ ...note.tags }) });",
+    );
+    shop.call("Order/1 touch");
+    shop.call("Note/1 touch");
+    for (filter, advice) in [("tennant=acme", "`tenant`"), ("vip=1", "`vip=true`")] {
+        let refused = shop.troupe(&format!("list --where {filter}"));
+        refused.expect_code(1).reports(&[advice]);
+    }
+    for filter in ["tenants=3", "colour=red"] {
+        shop.troupe(&format!("list --where {filter}"))
+            .expect_code(0);
+    }
+}
+
+#[test]
 fn a_daemon_keeps_its_state_and_no_run_restarts_without_consent() {
     let shop = Shop::with(
         "export const Tally = act(() => withState(() => 0, count =>

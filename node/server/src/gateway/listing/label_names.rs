@@ -5,8 +5,15 @@ use std::collections::BTreeSet;
 use cluster::query::listing::{Comparison, Condition, Filter, Test};
 use transport::Address;
 
-use super::ListOrder;
+use super::{InstanceList, ListOrder};
 use crate::gateway::{Gateway, GatewayError};
+
+const ANY_NUMBER: Test = Test::Number(Comparison::GreaterOrEqual, f64::MIN.to_bits());
+const ANY_TEXT: Test = Test::Text(Comparison::GreaterOrEqual, String::new());
+
+fn is_empty(list: &InstanceList) -> bool {
+    list.rows.is_empty() && list.next.is_none()
+}
 
 /// Returns the text under which the value that a text may spell is stored. A leading zero marks an id.
 fn stored_form(text: &str) -> Option<String> {
@@ -39,14 +46,19 @@ impl Gateway {
         if wanted.is_empty() {
             return Ok(());
         }
-        let Some(known) = self.label_names(filter).await? else {
+        let Some((known, is_complete)) = self.label_names(filter).await? else {
             return Ok(());
         };
         let Some(unknown) = wanted.into_iter().find(|it| !known.contains(*it)) else {
             return Ok(());
         };
         let known = Vec::from_iter(known.iter().map(String::as_str));
-        let advice = match vm::closest(unknown, known.iter().copied()) {
+        let guess = vm::closest(unknown, known.iter().copied());
+        // A computed name can be any, so only one that resembles a known name, and that no instance has, counts as misspelt.
+        if !is_complete && (guess.is_none() || self.may_have_label(filter, unknown).await?) {
+            return Ok(());
+        }
+        let advice = match guess {
             Some(guess) => format!("did you mean `{guess}`?"),
             None if known.is_empty() => "add it with the option `labels`".to_owned(),
             None => format!("the labels are `{}`", known.join("`, `")),
@@ -101,12 +113,10 @@ impl Gateway {
         name: &str,
         is_number: bool,
     ) -> Result<(), GatewayError> {
-        let number = Test::Number(Comparison::GreaterOrEqual, f64::MIN.to_bits());
-        let text = Test::Text(Comparison::GreaterOrEqual, String::new());
         let (meant, given, kind) = if is_number {
-            (text, number, "a string")
+            (ANY_TEXT, ANY_NUMBER, "a string")
         } else {
-            (number, text, "a number")
+            (ANY_NUMBER, ANY_TEXT, "a number")
         };
         if self.has_only(filter, name, meant, given).await? {
             return Err(GatewayError::BadRequest(format!(
@@ -124,23 +134,41 @@ impl Gateway {
         meant: Test,
         given: Test,
     ) -> Result<bool, GatewayError> {
-        let first = async |test: Test| {
-            let mut filter = filter.clone();
-            let label = name.to_owned();
-            (filter.labels, filter.conditions) = match test {
-                Test::AnyOf(values) => (vec![(label, values.concat())], Vec::new()),
-                test => (Vec::new(), vec![Condition { label, test }]),
-            };
-            self.page(&filter, None, ListOrder::default(), None, 1)
-                .await
-        };
-        let given = first(given).await?;
-        Ok(given.rows.is_empty() && given.next.is_none() && !first(meant).await?.rows.is_empty())
+        Ok(is_empty(&self.first_match(filter, name, given).await?)
+            && !self.first_match(filter, name, meant).await?.rows.is_empty())
     }
 
-    /// Returns `None` if no worker is deployed, or one computes the names of its labels.
-    async fn label_names(&self, filter: &Filter) -> Result<Option<BTreeSet<String>>, GatewayError> {
-        let mut known = None::<BTreeSet<String>>;
+    async fn may_have_label(&self, filter: &Filter, name: &str) -> Result<bool, GatewayError> {
+        for test in [ANY_NUMBER, ANY_TEXT] {
+            if !is_empty(&self.first_match(filter, name, test).await?) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Lists one instance, with a single test in place of the filter's labels.
+    async fn first_match(
+        &self,
+        filter: &Filter,
+        name: &str,
+        test: Test,
+    ) -> Result<InstanceList, GatewayError> {
+        let (mut filter, label) = (filter.clone(), name.to_owned());
+        (filter.labels, filter.conditions) = match test {
+            Test::AnyOf(values) => (vec![(label, values.concat())], Vec::new()),
+            test => (Vec::new(), vec![Condition { label, test }]),
+        };
+        self.page(&filter, None, ListOrder::default(), None, 1)
+            .await
+    }
+
+    /// Returns the names that the scripts spell out, and whether no worker computes others. `None` if no worker is deployed.
+    async fn label_names(
+        &self,
+        filter: &Filter,
+    ) -> Result<Option<(BTreeSet<String>, bool)>, GatewayError> {
+        let (mut known, mut is_complete) = (None::<BTreeSet<String>>, true);
         for (name, id) in self.names(&filter.namespace) {
             if filter.worker.as_ref().is_some_and(|it| *it != name) {
                 continue;
@@ -148,11 +176,12 @@ impl Gateway {
             let address = Address::bare(filter.namespace.clone(), &name)?;
             let program = self.program(id, &address).await?;
             let worker = program.worker(&name);
-            let Some(names) = worker.and_then(|it| compiler::label_names(&program, it)) else {
-                return Ok(None);
-            };
-            known.get_or_insert_default().extend(names);
+            let names = worker.and_then(|it| compiler::label_names(&program, it));
+            is_complete &= names.is_some();
+            known
+                .get_or_insert_default()
+                .extend(names.unwrap_or_default());
         }
-        Ok(known)
+        Ok(known.map(|known| (known, is_complete)))
     }
 }
