@@ -45,6 +45,7 @@ def deploys(page: Page) -> None:
     assert json.loads(page.run("troupe result Order/7 --wait")) == 1
     check_upgrade(page)
     check_migration(page)
+    check_rehearsal(page)
 
 
 def check_upgrade(page: Page) -> None:
@@ -75,6 +76,28 @@ export const Account = actor(class {
 
 def order_returning(value: int) -> str:
     return f'import {{ workflow }} from "troupe";\nexport const Order = workflow(async () => {value});\n'
+
+
+PAYOUTS = """import { sleep, start, step, workflow } from "troupe";
+export const Payout = workflow(async input => {
+  const body = JSON.stringify({ amount: input.cents - (input.fee ?? 0) });
+  await step("pay", () => fetch("https://bank.example/payout", { method: "POST", body }));
+});
+export const Order = workflow(async () => {
+  await sleep("1d");
+  await start(Payout, "7", { cents: 5000, fee: 500 });
+});
+"""
+
+
+def check_rehearsal(page: Page) -> None:
+    page.write("shop.ts", PAYOUTS)
+    page.run("troupe deploy shop.ts")
+    page.run("troupe start Order --key 7 --wait turn")
+    page.write("shop.ts", PAYOUTS.replace("fee", "commission"))
+    refusal = page.run("troupe deploy shop.ts 2>&1", status=1)
+    for line in page.take("failed its rehearsal").splitlines():
+        assert line.strip().removesuffix("…") in refusal, refusal
 
 
 def check_migration(page: Page) -> None:
