@@ -68,6 +68,8 @@ _PRUNE = (
         WHERE result IS DISTINCT FROM '{_EXPIRED}' AND {_IS_DUE}""",
     f"DELETE FROM troupe.transactions WHERE result = '{_EXPIRED}' AND {_IS_DUE}",
 )
+# The rollback of the first transaction also removes the table.
+_HAS_TABLE = "SELECT 1 WHERE to_regclass('troupe.transactions') IS NOT NULL"
 _READ_IN_SQLITE = "SELECT result FROM troupe_transactions WHERE key = ?"
 _LATE = "the transaction has ended; await every statement in its function"
 _AUTOCOMMIT = "the database connection is not in a transaction; turn AUTOCOMMIT off"
@@ -138,7 +140,8 @@ def _once(database: Any, handle: Any, record: _Record, work: Callable[[Any], obj
     for claim in record.claims:
         if _first_row(database, handle, claim) is not None:
             if (row := _first_row(database, handle, record.stage(work(handle)))) is None:
-                return record.ended_early(_first_row(database, handle, record.read))
+                has_table = _first_row(database, handle, _HAS_TABLE)
+                return record.ended_early(has_table and _first_row(database, handle, record.read))
             result = record.staged(row)
             _execute(database, handle, record.save)
             return result
@@ -157,7 +160,8 @@ async def _once_async(database: Any, handle: Any, record: _Record, work: Callabl
     for claim in record.claims:
         if await _first_row_async(database, handle, claim) is not None:
             if (row := await _first_row_async(database, handle, record.stage(await work(handle)))) is None:
-                return record.ended_early(await _first_row_async(database, handle, record.read))
+                has_table = await _first_row_async(database, handle, _HAS_TABLE)
+                return record.ended_early(has_table and await _first_row_async(database, handle, record.read))
             result = record.staged(row)
             await _execute(database, handle, record.save)
             return result

@@ -233,7 +233,7 @@ async function commit(driver: Driver, statements: Statements, work: (handle: unk
     outcome = await once(query, statements, () => work(handle));
   });
   // Knex resolves as soon as the function calls `commit` or `rollback`.
-  if (hasStarted && !outcome) endedEarly(await driver.query(statements.read));
+  if (hasStarted && !outcome) endedEarly(await readAfterEnd(text => driver.query(text), statements));
   if (!outcome?.transactionId) return outcome;
   // The COMMIT of an aborted transaction rolls back without an error.
   const status = await driver.query(`SELECT txid_status(${outcome.transactionId})`);
@@ -247,7 +247,7 @@ async function once(query: Query, statements: Statements, work: () => Promise<st
   for (const claim of statements.claims) {
     if ((await query(claim)) !== undefined) {
       const result = await work();
-      const transactionId = (await query(statements.stage(result))) ?? endedEarly(await query(statements.read));
+      const transactionId = (await query(statements.stage(result))) ?? endedEarly(await readAfterEnd(query, statements));
       await query(statements.save);
       return { result, transactionId };
     }
@@ -268,6 +268,11 @@ async function prune(database: unknown): Promise<void> {
 function expired(key: string): TroupeError {
   const advice = `answer the call with \`troupe calls answer\`, or delete the row with the key ${key} to write again`;
   return new TroupeError("E-result-expired", `this request has committed its transaction before, but the result has expired; ${advice}`);
+}
+
+/** The rollback of the first transaction also removes the table. */
+async function readAfterEnd(query: Query, statements: Statements): Promise<unknown> {
+  return await query("SELECT CAST(to_regclass('troupe.transactions') AS text)") ? await query(statements.read) : undefined;
 }
 
 /** `stored` is the result in the request's row. A row without one shows that the function has committed, which is no refusal. */

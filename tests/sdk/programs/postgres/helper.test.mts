@@ -187,6 +187,13 @@ test("the rollback method of a library is no success", async () => {
   await assert.rejects(deliver("a", () => transaction(postgresJs, async tx => void (await tx.rollback()))));
 });
 
+test("a function that commits by itself writes once, and does not count as refused", async () => {
+  const commit = () => deliver("a", () => transaction(knex, async tx => void (await tx.raw("INSERT INTO orders VALUES (1); COMMIT"))));
+  await assert.rejects(commit, { code: "E-setting", message: /by itself/ });
+  await assert.rejects(commit, { code: "E-setting", message: /by itself/ });
+  assert.equal(await count("orders"), 1);
+});
+
 test("other databases and open transactions are refused", async () => {
   const refuses = (database: any, error: RegExp) => assert.rejects(deliver("a", () => transaction(database, async () => 1)), error);
   await refuses(new (class Builder { transaction() {} })(), /support.*Builder/);
