@@ -13,7 +13,7 @@ cd "$(dirname "$0")/../.."
 
 linter=${1:-}
 scripts='\.[cm]?[jt]s$'
-tests='^tests/operations/upgrade_stored\.js$|\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/(agent|formats|generated|live|manual/pages/fixtures|model/(edges|project|retries|rules)|platform|released|retries|suites|sdk/programs|bench/programs)/'
+tests='^tests/operations/upgrade_stored\.js$|\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/(agent|formats|generated|live|manual/pages/fixtures|model/(edges|project|retries|rules)|operations/edits|platform|released|retries|suites|sdk/programs|bench/programs)/'
 packages='^(node/console|sdk|node/src/templates/app|examples/agent)/'
 runtime=vm/runtime
 case $linter in
