@@ -1,4 +1,4 @@
-//! What the script's own code reads from objects, for the rehearsal of a deploy.
+//! Records the properties that the script's own code reads, for the rehearsal of a deploy.
 //!
 //! Only code that [`Code::link_observer`](crate::bytecode::Code::link_observer) has translated again reports anything, so real
 //! turns pay nothing.

@@ -7,11 +7,11 @@ use std::fmt;
 pub struct Finding {
     /// Identifies the fault, which many scenes can show.
     pub(super) cause: String,
-    /// What goes wrong, with the line and an instance.
+    /// The fault, with the line and an instance.
     pub problem: String,
     /// The outcomes with and without the deploy, if a scene has shown a difference.
     pub effect: Option<String>,
-    /// What to change.
+    /// The remedy.
     pub remedy: String,
 }
 

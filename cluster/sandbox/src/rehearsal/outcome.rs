@@ -1,4 +1,4 @@
-//! What a scene has done in one world.
+//! The outcome of a scene in one world.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -62,7 +62,7 @@ pub struct SampledInstance {
     features: BTreeSet<Feature>,
 }
 
-/// What a rehearsal uses of a cluster's state.
+/// The part of a cluster's state that a rehearsal uses.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Sample {
     /// The running instances.

@@ -13,7 +13,7 @@ use super::outcome::Outcome;
 use super::scripts::Scripts;
 use super::world::Holder;
 
-/// What the scenes have shown about each unit of the sources.
+/// The evidence of the scenes about each unit of the sources.
 #[derive(Default)]
 pub(super) struct Coverage {
     /// The properties that units have found in Old.

@@ -36,7 +36,7 @@ const LISTED_MAX: usize = 8;
 pub(crate) struct Rehearsed {
     /// The reasons to refuse the deploy.
     pub(crate) findings: Vec<String>,
-    /// What it has not tried.
+    /// The code and instances that it has not tried.
     pub(crate) gaps: Vec<String>,
 }
 
