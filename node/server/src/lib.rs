@@ -27,6 +27,7 @@ pub mod outgoing;
 mod plain_http;
 mod program_cache;
 pub mod proxy;
+mod recent_tokens;
 mod redaction;
 pub mod restore;
 pub mod schedules;

@@ -101,7 +101,6 @@ impl Instruction {
     /// Iterates over the operands that the instruction may evaluate during a turn.
     fn operands(&self) -> impl Iterator<Item = OperandIndex> {
         use Instruction as I;
-        let time = |it: &Option<super::instruction::Timeout>| it.map(|it| it.milliseconds);
         let operands = match self {
             I::BlockEnterState { initial: one, .. }
             | I::BlockBreakIf { condition: one, .. }
@@ -122,20 +121,20 @@ impl Instruction {
             }
             I::BlockEnterAwait {
                 predicate, timeout, ..
-            } => [Some(*predicate), time(timeout), None],
+            } => [Some(*predicate), time(*timeout), None],
             I::ActorSend { target, message } => [Some(*target), Some(*message), None],
             I::ActorCall {
                 target,
                 message,
                 timeout,
                 ..
-            } => [Some(*target), Some(*message), time(timeout)],
+            } => [Some(*target), Some(*message), time(*timeout)],
             I::BlockEnterValue {
                 source,
                 predicate,
                 timeout,
                 ..
-            } => [Some(*source), Some(*predicate), time(timeout)],
+            } => [Some(*source), Some(*predicate), time(*timeout)],
             I::ActorCancel { target, within } => [Some(*target), *within, None],
             I::RunTasks { body, .. } => [Some(*body), None, None],
             I::BlockEnter { .. }
@@ -170,4 +169,8 @@ impl Instruction {
         };
         operands.into_iter().flatten()
     }
+}
+
+fn time(timeout: Option<super::instruction::Timeout>) -> Option<OperandIndex> {
+    timeout.map(|it| it.milliseconds)
 }

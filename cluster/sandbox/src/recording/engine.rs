@@ -489,6 +489,25 @@ impl RecordedRun {
     }
 }
 
+/// Turns a start into a restart if the recorded run had states from its predecessor.
+fn with_states(input: TurnInput, states: Option<Vec<KeptState>>) -> TurnInput {
+    match input {
+        TurnInput::Start {
+            program,
+            worker,
+            config,
+            outbox,
+        } if states.is_some() => TurnInput::Restart {
+            program,
+            worker,
+            config,
+            outbox,
+            states,
+        },
+        input => input,
+    }
+}
+
 impl Run for RecordedRun {
     fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
         if let Some(turn) = self.restoring_turn.take() {
@@ -509,24 +528,7 @@ impl Run for RecordedRun {
             },
             None => *context,
         };
-        let mut input = match (input.clone(), self.carried_over.take()) {
-            (
-                TurnInput::Start {
-                    program,
-                    worker,
-                    config,
-                    outbox,
-                },
-                states @ Some(_),
-            ) => TurnInput::Restart {
-                program,
-                worker,
-                config,
-                outbox,
-                states,
-            },
-            (input, _) => input,
-        };
+        let mut input = with_states(input.clone(), self.carried_over.take());
         // The sandbox's shard assigned its own id to this run, but the script expects the recorded run id.
         match &mut input {
             TurnInput::SourceUpdate { watch, .. } => watch.run = self.run,

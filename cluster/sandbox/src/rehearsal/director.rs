@@ -13,7 +13,7 @@ use vm::worker::Records;
 use vm::{Data, Program, QueryContext, ScriptError, Worker};
 
 use super::Sample;
-use super::answers::{Destination, INVENTED};
+use super::destination::{Destination, INVENTED};
 use super::outcome::{Bug, Outcome, Output, Reader, kind_of, parts_of};
 use super::scripts::Scripts;
 use crate::event::{data, script_error};

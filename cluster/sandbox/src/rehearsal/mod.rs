@@ -5,6 +5,7 @@
 //! `docs/decisions/0155-rehearsals.md` has the reasons.
 
 mod answers;
+mod destination;
 mod director;
 mod finding;
 mod outcome;

@@ -16,7 +16,7 @@ use transport::{Address, Namespace};
 use vm::worker::Records;
 use vm::{Data, Intent, Program, Worker};
 
-use super::answers::Destination;
+use super::destination::Destination;
 
 /// The number of a worker's instances whose records are read, and of those whose state is decoded.
 const LISTED_MAX: usize = 512;

@@ -33,7 +33,7 @@ pub use recordings::RecordingOptions;
 pub use relations::Relations;
 pub use runs::ending;
 pub use stories::Story;
-pub(crate) use tokens::{IssuedTokens, redact_for_telemetry};
+pub(crate) use tokens::IssuedTokens;
 
 /// Reads instances and replays their history.
 pub struct Inspection {

@@ -92,7 +92,7 @@ fn colour_level(record: &str) -> String {
 impl<W: Write> Write for EscapingWriter<W> {
     fn write(&mut self, record: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(record);
-        let text = crate::inspection::redact_for_telemetry(&text);
+        let text = crate::recent_tokens::redact_for_telemetry(&text);
         let ends = text.ends_with('\n');
         let inside = text.strip_suffix('\n').unwrap_or(&text);
         let inside: Cow<'_, str> = match self.format {

@@ -9,7 +9,6 @@ mod cancellation;
 mod causes;
 mod changes;
 mod continuations;
-mod drawers;
 mod errors;
 mod handler_ends;
 mod handlers;

@@ -9,11 +9,12 @@ use std::time::Duration;
 use cluster::ProgramId;
 use futures::future::try_join_all;
 use sandbox::rehearsal::{
-    Change, Progress, Rehearsal, Report, Sample, SampleRequest, retired_choices,
+    Change, Progress, Rehearsal, Report, Sample, SampleRequest, SampledInstance, retired_choices,
 };
 use sandbox::{SandboxError, Settings};
 use tokio::time::{Instant, timeout_at};
 use transport::{Address, Namespace};
+use vm::Program;
 
 use super::Moves;
 use crate::deployment::Deployment;
@@ -96,6 +97,14 @@ impl From<GatewayError> for Failure {
     }
 }
 
+/// Returns each program that a change replaces, with its successor.
+fn replaced_programs(change: &Change) -> Vec<[Arc<Program>; 2]> {
+    let activated = change.activated.iter();
+    let ids = activated.filter_map(|(name, new)| Some([*change.deployed.get(name)?, *new]));
+    let pairs = BTreeSet::from_iter(ids).into_iter();
+    Vec::from_iter(pairs.map(|pair| pair.map(|id| Arc::clone(&change.programs[&id]))))
+}
+
 /// Runs work on a blocking thread, and aborts it at the deadline.
 async fn until<T: Send + 'static>(
     deadline: Instant,
@@ -149,22 +158,14 @@ impl Deployment {
         let Some(mut change) = self.change_of(namespace, moves).await? else {
             return Ok(Report::default());
         };
-        let pairs = change
-            .activated
-            .iter()
-            .filter_map(|(name, new)| Some((*change.deployed.get(name)?, *new)));
-        let pairs = Vec::from_iter(
-            BTreeSet::from_iter(pairs)
-                .iter()
-                .map(|(old, new)| [old, new].map(|id| Arc::clone(&change.programs[id]))),
-        );
+        let pairs = replaced_programs(&change);
         let choices = until(deadline, &abort, move || {
-            Ok(pairs
+            let all = pairs
                 .iter()
-                .flat_map(|[old, new]| retired_choices(old, new))
-                .collect())
+                .flat_map(|[old, new]| retired_choices(old, new));
+            Ok(all.collect())
         });
-        let mut request = SampleRequest {
+        let request = SampleRequest {
             namespace: namespace.clone(),
             changed: change.activated.keys().cloned().collect(),
             choices: choices.await?,
@@ -212,24 +213,36 @@ impl Deployment {
             let Progress::Needs(addresses) = progress else {
                 return until(deadline, &abort, || Ok(continued.finish())).await;
             };
-            (rehearsal, called) = (continued, Vec::new());
-            for address in addresses.iter().filter(|it| !migrated.contains(it.name())) {
-                let address = Address::new(namespace.clone(), address.name(), address.key())
-                    .map_err(GatewayError::from)?;
-                request.instances = vec![address.clone()];
-                let part = self.gateway.read(
-                    self.gateway.shard_of(&address)?,
-                    TakeSample(request.clone()),
-                );
-                for instance in part.await?.instances {
-                    let program = self
-                        .gateway
-                        .program(instance.view.program, &address)
-                        .await?;
-                    called.push((instance, program));
-                }
+            let wanted = addresses
+                .into_iter()
+                .filter(|it| !migrated.contains(it.name()));
+            (rehearsal, called) = (
+                continued,
+                self.copy_instances(&request, wanted.collect()).await?,
+            );
+        }
+    }
+
+    /// Reads instances that a scene has called, with their programs.
+    async fn copy_instances(
+        &self,
+        request: &SampleRequest,
+        addresses: Vec<Address>,
+    ) -> Result<Vec<(SampledInstance, Arc<Program>)>, GatewayError> {
+        let mut copies = Vec::new();
+        for address in addresses {
+            let address = Address::new(request.namespace.clone(), address.name(), address.key())?;
+            let query = TakeSample(SampleRequest {
+                instances: vec![address.clone()],
+                ..request.clone()
+            });
+            let part = self.gateway.read(self.gateway.shard_of(&address)?, query);
+            for instance in part.await?.instances {
+                let program = self.gateway.program(instance.view.program, &address);
+                copies.push((instance, program.await?));
             }
         }
+        Ok(copies)
     }
 
     /// Returns the names that a deploy changes with their programs, or `None` if it replaces none.

@@ -16,6 +16,31 @@ fn refusal(problems: &[String]) -> GatewayError {
     GatewayError::Refused(Rejection::new(codes::UNDECIDED, message))
 }
 
+/// Refuses a strict deploy for the findings of its rehearsal. Otherwise returns those that a strict one would be refused for.
+fn judge_findings(
+    deploy: &mut Deploy,
+    findings: Vec<String>,
+    is_strict: bool,
+) -> Result<Vec<String>, GatewayError> {
+    let lines = findings.join("\n  ");
+    // Earlier code cannot be edited to accept both forms, and an operator who returns to it is in a hurry.
+    if !findings.is_empty() && deploy.programs.iter().any(|it| it.is_return) {
+        let warning = format!("the earlier code misreads values of the later release:\n  {lines}");
+        deploy.warnings.push(warning);
+        return Ok(Vec::new());
+    }
+    if !findings.is_empty() && is_strict {
+        let message = format!(
+            "nothing was deployed, because the new code has failed its rehearsal:\n  {lines}"
+        );
+        return Err(GatewayError::Refused(Rejection::new(
+            codes::UNDECIDED,
+            message,
+        )));
+    }
+    Ok(findings)
+}
+
 impl Deployment {
     /// Refuses a deploy that replaces the explicit keys of a stored program, or those of its dead letters, unless it
     /// accepts that.
@@ -63,6 +88,28 @@ impl Deployment {
         Ok(())
     }
 
+    /// Returns the missing decisions about the names and the omissions of scripts, and adds the warnings.
+    async fn check_scripts(
+        &self,
+        deploy: &mut Deploy,
+        scripts: &Scripts,
+    ) -> Result<Vec<String>, GatewayError> {
+        let (namespace, programs) = (&deploy.namespace, &deploy.programs);
+        let renames = self.check_renames(namespace, scripts, programs, &deploy.obsolete);
+        let (conflicts, warnings) = Box::pin(renames).await?;
+        let mut problems = Vec::from_iter(conflicts);
+        deploy.warnings.extend(warnings);
+        let omissions =
+            Box::pin(self.omissions(namespace, scripts, programs, deploy.migrates())).await?;
+        deploy.warnings.extend(omissions.warnings);
+        if scripts.requires_decisions {
+            problems.extend(omissions.problems);
+        } else {
+            deploy.warnings.extend(omissions.problems);
+        }
+        Ok(problems)
+    }
+
     /// Adds warnings and the preview to a change, or refuses it with all missing decisions. A rollback has no `scripts`,
     /// and is never refused.
     pub(super) async fn check_change(
@@ -72,27 +119,13 @@ impl Deployment {
         scripts: Option<&Scripts>,
     ) -> Result<(), GatewayError> {
         let options = deploy.options()?;
-        let namespace = &deploy.namespace;
-        let programs = &deploy.programs;
         let requires_decisions =
             !options.restart && scripts.is_some_and(|it| it.requires_decisions);
-        let mut problems = Vec::new();
-        if let Some(scripts) = scripts {
-            let renames = self.check_renames(namespace, scripts, programs, &deploy.obsolete);
-            let (conflicts, warnings) = Box::pin(renames).await?;
-            problems.extend(conflicts);
-            deploy.warnings.extend(warnings);
-        }
-        if let Some(scripts) = scripts {
-            let omissions =
-                Box::pin(self.omissions(namespace, scripts, programs, deploy.migrates())).await?;
-            deploy.warnings.extend(omissions.warnings);
-            if scripts.requires_decisions {
-                problems.extend(omissions.problems);
-            } else {
-                deploy.warnings.extend(omissions.problems);
-            }
-        }
+        let mut problems = match scripts {
+            Some(scripts) => Box::pin(self.check_scripts(deploy, scripts)).await?,
+            None => Vec::new(),
+        };
+        let (namespace, programs) = (&deploy.namespace, &deploy.programs);
         // A doubtful name also stops `--restart`, and one that would hide the data of another worker `troupe dev`.
         let is_strict = requires_decisions || !problems.is_empty();
         // `troupe dev` migrates, but reports what a plain deploy would ask.
@@ -131,25 +164,7 @@ impl Deployment {
         if problems.is_empty() && !options.restart {
             let rehearsed = Box::pin(self.rehearse(namespace, moves, migrates)).await?;
             deploy.notes.extend(rehearsed.gaps);
-            let lines = rehearsed.findings.join("\n  ");
-            // Earlier code cannot be edited to accept both forms, and an operator who returns to it is in a hurry.
-            if programs.iter().any(|it| it.is_return) {
-                let warning =
-                    format!("the earlier code misreads values of the later release:\n  {lines}");
-                deploy
-                    .warnings
-                    .extend((!lines.is_empty()).then_some(warning));
-            } else if is_strict && !lines.is_empty() {
-                let message = format!(
-                    "nothing was deployed, because the new code has failed its rehearsal:\n  {lines}"
-                );
-                return Err(GatewayError::Refused(Rejection::new(
-                    codes::UNDECIDED,
-                    message,
-                )));
-            } else {
-                problems = rehearsed.findings;
-            }
+            problems = judge_findings(deploy, rehearsed.findings, is_strict)?;
         }
         if !problems.is_empty() {
             let lines = problems.join("\n  ");

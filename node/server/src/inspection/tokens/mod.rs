@@ -3,12 +3,10 @@
 //! Workers need the values, so history stores them. The replies that have delivered them are the record of which
 //! strings are tokens, and every node finds the same ones there, also after a restart.
 
-mod recent;
 mod recording;
 mod scan;
 mod set;
 
-pub(crate) use recent::redact_for_telemetry;
 pub(super) use recording::replace_in;
 pub(super) use scan::Scans;
 pub(crate) use set::IssuedTokens;

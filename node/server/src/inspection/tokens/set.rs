@@ -118,6 +118,11 @@ impl IssuedTokens {
         }
     }
 
+    /// Hides these tokens in spans and logs from now on.
+    pub(crate) fn remember(&self) {
+        self.values().for_each(crate::recent_tokens::remember);
+    }
+
     pub(crate) fn extend(&mut self, other: IssuedTokens) {
         self.0.extend(other.0);
     }

@@ -29,7 +29,7 @@ const LEVELS_MAX: usize = 5;
 
 /// Replaces what looks like a credential with `REDACTED`, as OpenTelemetry's conventions do.
 pub(super) fn redact(text: &str) -> Cow<'_, str> {
-    match crate::inspection::redact_for_telemetry(text) {
+    match crate::recent_tokens::redact_for_telemetry(text) {
         Cow::Borrowed(text) => redact_by_form(text),
         Cow::Owned(text) => redact_by_form(&text).into_owned().into(),
     }

@@ -203,13 +203,8 @@ impl<'a> TaskChecker<'a> {
         };
         let outcome = adopted.map(Ok).unwrap_or_else(|| {
             let relinked = self.relink(run, evidence.replayed()).and_then(|moved| {
-                let is_there = evidence.replayed().is_some_and(|replayed| {
-                    let of_replay = self.units[1].waits_of(replayed.tasks);
-                    let of_run = self.units[1].waits_of(&moved.tasks);
-                    // With more attempts, the replay is also still inside the function of the step.
-                    of_replay == of_run
-                        || (has_unsent_recall && of_run.iter().all(|it| of_replay.contains(it)))
-                });
+                let is_there = (evidence.replayed())
+                    .is_some_and(|it| self.waits_alike(&moved.tasks, it.tasks, has_unsent_recall));
                 if let Some(write) = replay.write_moved_into_step() {
                     Err(Blocker::MovedIntoStep(write))
                 } else if is_there || self.is_placed() {
@@ -240,6 +235,13 @@ impl<'a> TaskChecker<'a> {
         findings.extend(replay.key_findings(actual, is_adopted));
         findings.extend(replay.timer_findings(actual, is_adopted));
         (outcome, findings)
+    }
+
+    /// Returns whether a relinked run waits where its replay does.
+    fn waits_alike(&self, run: &Tasks, replay: &Tasks, has_unsent_recall: bool) -> bool {
+        let [of_run, of_replay] = [run, replay].map(|tasks| self.units[1].waits_of(tasks));
+        // With more attempts, the replay is also still inside the function of the step.
+        of_replay == of_run || (has_unsent_recall && of_run.iter().all(|it| of_replay.contains(it)))
     }
 
     fn is_placed(&self) -> bool {

@@ -5,9 +5,9 @@
 
 use std::fmt::Write;
 
-use super::Scheduler;
-use super::randomness::{DIGITS_MIN, last_words, package_at};
-use super::tries::{property, set};
+use super::{DIGITS_MIN, last_words, package_at};
+use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::tries::{property, set};
 use js::data::value::HeapId;
 use js::image::{Intrinsic, Slot};
 
@@ -16,14 +16,14 @@ const REMEMBERED_MAX: usize = 32;
 const ENTRY_BYTES: usize = DIGITS_MIN + 4;
 
 #[derive(Clone, Copy)]
-pub(super) enum Drawer {
+pub(in crate::tasks::turn) enum Drawer {
     /// A package, for a request of its own.
     Package,
     Script,
 }
 
 impl Drawer {
-    pub(super) fn name(self) -> &'static str {
+    pub(in crate::tasks::turn) fn name(self) -> &'static str {
         match self {
             Drawer::Package => "package",
             Drawer::Script => "script",
@@ -43,7 +43,7 @@ impl Scheduler<'_, '_> {
         Some((record, entries.to_string_lossy()))
     }
 
-    pub(super) fn remember_uuids(&mut self) {
+    pub(in crate::tasks::turn) fn remember_uuids(&mut self) {
         let Some(draws) = &self.changes.draws else {
             return;
         };
@@ -60,7 +60,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Implements the operation `drawerOf`.
-    pub(super) fn drawer_of(&mut self, key: &str) -> Option<Drawer> {
+    pub(in crate::tasks::turn) fn drawer_of(&mut self, key: &str) -> Option<Drawer> {
         if let Some(draw) = self.draw_in(key) {
             return Some(draw.package.map_or(Drawer::Script, |_| Drawer::Package));
         }

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::RwLock;
 
-use super::IssuedTokens;
 use crate::redaction::Redactor;
 
 const ANCHORS_MAX: usize = 20_000;
@@ -73,18 +72,14 @@ impl Recent {
     }
 }
 
-impl IssuedTokens {
-    /// Hides these tokens in spans and logs from now on.
-    pub(crate) fn remember(&self) {
-        for token in self.values() {
-            if let Some(anchor) = anchor_of(token)
-                && !RECENT.read().has(anchor, token)
-            {
-                let mut recent = RECENT.write();
-                for anchor in [anchor].into_iter().chain(start_anchor_of(token)) {
-                    recent.add(anchor, token);
-                }
-            }
+/// Hides a token in spans and logs from now on.
+pub(crate) fn remember(token: &str) {
+    if let Some(anchor) = anchor_of(token)
+        && !RECENT.read().has(anchor, token)
+    {
+        let mut recent = RECENT.write();
+        for anchor in [anchor].into_iter().chain(start_anchor_of(token)) {
+            recent.add(anchor, token);
         }
     }
 }
@@ -115,10 +110,8 @@ mod tests {
     fn a_token_is_hidden_in_any_text_once_it_was_issued_or_sent() {
         let text = "Qm4x.T7rb2Kp9Wd0Lz is not valid for user%3DHs81nBv0q/Ye5uJc3Ao";
         assert_eq!(redact_for_telemetry(text), text);
-        IssuedTokens::in_response(br#"{"access_token":"Qm4x.T7rb2Kp9Wd0Lz"}"#).remember();
-        let mut sent = IssuedTokens::default();
-        sent.add_header("authorization", "Bearer Hs81nBv0q/Ye5uJc3Ao");
-        sent.remember();
+        remember("Qm4x.T7rb2Kp9Wd0Lz");
+        remember("Hs81nBv0q/Ye5uJc3Ao");
         assert_eq!(
             redact_for_telemetry(text),
             "[secret] is not valid for user%3D[secret]"
@@ -128,7 +121,7 @@ mod tests {
     #[test]
     fn the_start_of_a_token_is_hidden() {
         let token = "c81f0a7be2d9463c5a1e7f30b9d2486e0c5f1a7d3b9e2c48";
-        IssuedTokens::in_response(format!(r#"{{"access_token":"{token}"}}"#).as_bytes()).remember();
+        remember(token);
         let text = format!("POST /use {}…", &token[..30]);
         assert_eq!(redact_for_telemetry(&text), "POST /use [secret]…");
     }
