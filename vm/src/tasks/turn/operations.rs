@@ -1,5 +1,6 @@
 //! The operations on which `vm/runtime/api` builds workflows and actors. Its `natives.d.ts` describes each of them.
 
+mod drawers;
 mod table;
 
 use self::table::{Given, operations, text_of};

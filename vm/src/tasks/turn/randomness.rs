@@ -1,7 +1,5 @@
 //! Repeats the random values and the time in each try of a step, and recognises a turn's random values in requests.
 
-mod drawers;
-
 use std::fmt::Write;
 
 use super::{Changes, Scheduler};

@@ -190,12 +190,7 @@ impl Deployment {
         }
         self.complete_change(&mut change, namespace, moves, &sample)
             .await?;
-        let settings = Settings {
-            now_ms: self.gateway.now_ms(),
-            limits: self.gateway.limits().clone(),
-            semantics: self.gateway.system().semantics,
-            ..Settings::default()
-        };
+        let settings = self.sandbox_settings();
         let is_aborted = Arc::clone(&abort.0);
         let mut rehearsal = until(deadline, &abort, move || {
             Rehearsal::new(change, &sample, settings, is_aborted)
@@ -220,6 +215,15 @@ impl Deployment {
                 continued,
                 self.copy_instances(&request, wanted.collect()).await?,
             );
+        }
+    }
+
+    fn sandbox_settings(&self) -> Settings {
+        Settings {
+            now_ms: self.gateway.now_ms(),
+            limits: self.gateway.limits().clone(),
+            semantics: self.gateway.system().semantics,
+            ..Settings::default()
         }
     }
 

@@ -2,7 +2,7 @@
 //! send another.
 //!
 //! Values are followed forwards from each draw, through the script's own files. Functions and properties are matched by
-//! name. The runtime's `randomness/drawers.rs` recognises the common forms of the keys that this search loses.
+//! name. The runtime's `operations/drawers.rs` recognises the common forms of the keys that this search loses.
 
 mod flows;
 

@@ -5,8 +5,8 @@
 
 use std::fmt::Write;
 
-use super::{DIGITS_MIN, last_words, package_at};
 use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::randomness::{DIGITS_MIN, last_words, package_at};
 use crate::tasks::turn::tries::{property, set};
 use js::data::value::HeapId;
 use js::image::{Intrinsic, Slot};
