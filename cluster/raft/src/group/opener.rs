@@ -80,11 +80,11 @@ impl Opener {
         let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
         if let Some(applied) = host.last_applied() {
             let settled = log.drop_conflicting(applied).await;
-            settled.map_err(|error| GroupError::Stopped {
-                group: id,
-                reason: error.to_string(),
-            })?;
+            settled.map_err(|error| stopped(id, &error))?;
         }
+        let state = log.get_log_state().await;
+        let last = state.map_err(|error| stopped(id, &error))?.last_log_id;
+        self.network.repairs.note_tail(id, last);
         Group::open(
             address,
             &self.timing,

@@ -152,7 +152,11 @@ impl FlushMarks {
         }
         let (node, process) = (report.node, report.process);
         let mut state = self.state.lock();
-        state.compared.insert(node, process);
+        let is_first = state.compared.insert(node, process).is_none();
+        let known = state.remembered.get(&node);
+        if is_first && known.is_some_and(|it| it.process != process) {
+            self.repairs.note_restart(&report.info.name);
+        }
         let Some(flushes) = flushes else {
             return;
         };

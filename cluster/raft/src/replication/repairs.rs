@@ -6,6 +6,7 @@
 //! votes as if it still had those entries. The record survives a crash.
 
 mod restores;
+mod tails;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -27,6 +28,7 @@ use crate::rpc::encoding::{WireLogId, WireVote};
 use crate::types::{LogId, NodeId, Problem, Vote};
 pub(crate) use restores::Confirmation;
 use restores::Restores;
+use tails::Tails;
 
 /// The error code for a replica that has lost acknowledged entries.
 pub(super) const LOG_REVERTED: &str = "E-log-reverted";
@@ -81,6 +83,7 @@ struct State {
     /// The replicas that have applied entries which their leader lacks.
     forked: BTreeMap<GroupId, ReplicaAddress>,
     restores: Restores,
+    tails: Tails,
     reversions: u64,
     rebuilds: u64,
 }

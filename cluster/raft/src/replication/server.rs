@@ -198,6 +198,11 @@ async fn receive_chunk(
     // The leader counts an installed snapshot as an acknowledgement. Only the last chunk reaches openraft.
     if chunk.is_last {
         member.renew_lease(chunk.vote.into());
+        // A snapshot from a later term does not show whether it includes the tail.
+        let end: Option<LogId> = chunk.last.map(Into::into);
+        let is_later = |last: LogId| end.is_some_and(|it| it.leader_id > last.leader_id);
+        let applied = member.host.last_applied();
+        network.repairs.check_tail(group.group(), applied, is_later);
     }
     super::snapshots::receive(network, group, &member.raft, (chunk, None)).await
 }
@@ -261,11 +266,17 @@ async fn append_entries(
     // Raft assumes that this cannot happen, and would skip those entries. A majority with a restored disk can cause it.
     let applied = host.last_applied();
     let offered = request.entries.iter().map(|entry| entry.log_id);
-    let replaces = |id: LogId| applied.is_some_and(|last| id.index() <= last.index() && id > last);
-    if offered.chain(request.prev_log_id).any(replaces) {
-        network.repairs.note_fork(replica);
+    let offered = offered.chain(request.prev_log_id);
+    let is_replaced = |last: LogId| {
+        let replaces = |id: LogId| id.index() <= last.index() && id > last;
+        offered.clone().any(replaces)
+    };
+    let repairs = &network.repairs;
+    if applied.is_some_and(is_replaced) {
+        repairs.note_fork(replica);
         return Response::Failed(FORKED.to_owned());
     }
+    repairs.check_tail(replica.group(), applied, is_replaced);
     let references = request.entries.iter().filter_map(Reference::of_entry);
     let Some(_claims) = network.payloads.store.claim(references) else {
         return Response::Failed(
@@ -279,7 +290,6 @@ async fn append_entries(
         Ok(result) => Response::appended(&result, host.is_watched()),
         Err(error) => return Response::Failed(error.to_string()),
     };
-    let repairs = &network.repairs;
     match response {
         // Appends on the vote channel are heartbeats, which refer to the last entry that this replica acknowledged, so
         // a conflict means that it lost entries. Record that before responding, because the leader then forgets the

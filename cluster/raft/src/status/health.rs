@@ -27,6 +27,7 @@ impl Overview {
         let stall = self.router.condition().problem();
         problems.extend(stall.map(|text| Problem::error("stall", text)));
         problems.extend(self.repairs.restore_problem());
+        problems.extend(self.repairs.tail_problem());
         problems.extend(
             self.time
                 .problem()

@@ -149,3 +149,27 @@ async fn a_witness_that_returns_after_a_further_restart_keeps_its_writes_and_rev
         () = eventually("the loss is reported", || async { reports_loss(&second) }) => {}
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_witness_that_has_crashed_before_storing_its_marks_reports_its_overwritten_entries() {
+    let mut machines = machines(&MemoryNetwork::default(), 3);
+    let mut nodes = start_with(&machines, settings).await;
+    write_many(&nodes[0], 0..3).await;
+    machines[2].crash(nodes.remove(2), 1);
+    write_many(&nodes[0], 3..4).await;
+    let restored = snapshot(&machines[1]);
+    write(&nodes[0], 0, 4).await;
+    machines[0].crash(nodes.remove(0), 1);
+    machines[1].crash(nodes.remove(0), 1);
+
+    let nodes = join_all([start(&restored), start(&machines[2])]).await;
+    write_many(&nodes[0], 100..110).await;
+    let witness = start(&machines[0]).await;
+    assert!(!nodes.iter().any(reports_loss));
+    eventually("the witness reports its doubt", || async {
+        let problems = witness.problems();
+        let mut messages = problems.iter().map(|it| &it.message);
+        messages.any(|it| it.contains("never acknowledged, unless"))
+    })
+    .await;
+}
