@@ -184,7 +184,7 @@ def test(testbed: Testbed, troupe: Path) -> None:
         review(drill)
         if early := drill.ledger.requests[before:]:
             raise Failure(f"the ledger received requests during the pause: {early}")
-        drill.cluster.command("cluster", "resume", "--grace", f"{GRACE_SECONDS}s")
+        drill.cluster.command("cluster", "resume", "--yes", "--grace", f"{GRACE_SECONDS}s")
         drill.verify([order for order in (*CHARGING, *SLEEPING, *WAITING) if order not in CANCELLED])
         if drill.cluster.status()["paused"] or drill.held():
             raise Failure("the cluster still holds requests")

@@ -115,6 +115,9 @@ pub struct EndPauseArguments {
     /// How long timers remain held, so that services can answer the calls whose timeouts have passed; at most 10m
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration_ms)]
     pub grace: u64,
+    /// Do not ask before workers repeat their writes since the backup
+    #[arg(long)]
+    pub yes: bool,
     #[command(flatten)]
     pub client: ClientArguments,
 }

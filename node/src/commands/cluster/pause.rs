@@ -1,13 +1,14 @@
 //! `troupe cluster requests` and `troupe cluster resume`: review and end the pause of a restored cluster.
 
 use api::{
-    RequestCount, RequestCountPage, ResumeCluster, ResumedCluster, ServiceRequestPage,
+    ClusterView, RequestCount, RequestCountPage, ResumeCluster, ResumedCluster, ServiceRequestPage,
     ServiceRequestView,
 };
 use serde::Serialize;
 
 use crate::arguments::{ClientArguments, EndPauseArguments, Output, RequestsArguments};
 use crate::client::{Client, segment, with_query};
+use crate::commands::confirmation;
 use crate::{output, timestamps};
 
 /// The maximum length of a message in the table, in characters.
@@ -97,11 +98,19 @@ fn read(count: RequestCount, arguments: &RequestsArguments) -> anyhow::Result<Se
 }
 
 pub(super) fn resume(arguments: &EndPauseArguments) -> anyhow::Result<()> {
+    let client = Client::new(&arguments.client);
+    // No record of those writes is left, so only the operator can find out which receivers are affected.
+    if !arguments.yes && client.get::<ClusterView>("/cluster")?.paused {
+        confirmation::ask(
+            "workers will repeat the writes that they have made since the backup, and a receiver performs them again \
+             unless it honours the header Idempotency-Key, or gets a key that is neither random nor from a service",
+            "ask the other receivers what they have performed since then, and cancel those runs or answer their calls",
+        )?;
+    }
     let request = ResumeCluster {
         grace_ms: Some(arguments.grace),
     };
-    let resumed: ResumedCluster =
-        Client::new(&arguments.client).post("/cluster/resume", &request, None)?;
+    let resumed: ResumedCluster = client.post("/cluster/resume", &request, None)?;
     match arguments.client.output {
         Output::Json => return output::json(&resumed),
         Output::Table if resumed.was_paused => output::line(&format!(

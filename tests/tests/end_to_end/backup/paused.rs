@@ -93,9 +93,15 @@ fn a_paused_restore_holds_requests_beyond_their_timeouts_until_it_is_resumed() {
     troupe(&["cluster", "status", "--url", &url]).prints(&["troupe cluster resume"]);
     let inbox = "/v1/workers/Inbox/instances";
     assert_eq!(node.http().get(inbox).body["instances"], json!([]));
+    let unconfirmed = troupe(&["cluster", "resume", "--url", &url]);
+    unconfirmed.expect_code(1).reports(&["repeat", "--yes"]);
     assert_silence(&mut world);
 
-    let resume = |grace| troupe(&["cluster", "resume", "--grace", grace, "--url", &url]);
+    let resume = |grace| {
+        troupe(&[
+            "cluster", "resume", "--yes", "--grace", grace, "--url", &url,
+        ])
+    };
     resume("11m").expect_code(1).reports(&["10 minutes"]);
     resume("10m").expect_code(0).prints(&["resumed"]);
     // Both mails, the first order's call, and the second order's output. A restart drops unpublished output.
