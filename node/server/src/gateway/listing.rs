@@ -4,6 +4,7 @@
 //! bounded, so a page may be short or empty even though more instances follow.
 
 mod by_label;
+mod error_codes;
 mod label_names;
 mod parse;
 mod unindexed;
@@ -23,6 +24,7 @@ use super::queries::{
     Counts, Find, FindMatching, FindWaiting, ListRow, ListRows, ProblemMembers, WaitingRows,
 };
 use super::{Consistency, Gateway, GatewayError};
+pub(crate) use error_codes::check_error_code;
 pub use parse::address_cursor;
 
 /// The work that one request may cause in all shards together, in units of one scanned index entry.
@@ -81,8 +83,9 @@ impl Gateway {
             self.list_by_address(&filter, cursor, PAGE_ROWS_MAX, 0)
                 .await?
         };
-        if cursor.is_none() && rows.is_empty() && !filter.labels.is_empty() {
-            // This page may cover only one shard, whereas a list covers all, and so finds a mistake in the labels.
+        let may_be_misspelt = !filter.labels.is_empty() || filter.code.is_some();
+        if cursor.is_none() && rows.is_empty() && may_be_misspelt {
+            // This page may cover only one shard, whereas a list covers all, and so finds a mistake in the filter.
             self.list_instances(namespace, (given, ListOrder::default()), None, 1)
                 .await?;
         }
@@ -113,6 +116,7 @@ impl Gateway {
         let limit = limit.clamp(1, PAGE_ROWS_MAX);
         let list = self.page(&filter, problem, wanted, cursor, limit).await?;
         if cursor.is_none() && list.rows.is_empty() && list.next.is_none() {
+            check_error_code(filter.code.as_deref())?;
             self.check_label_names(&filter, wanted.sort).await?;
             self.check_label_values(&filter).await?;
         }

@@ -59,6 +59,7 @@ pub(crate) use error::{CLOCK_BUSY, REPEATS_WRITES, RUN_GONE, SPLIT_IMPOSSIBLE};
 pub(crate) use lineage::Activations;
 pub use listen::Listener;
 pub(crate) use listen::Wakeup;
+pub(crate) use listing::check_error_code;
 pub use listing::{InstanceList, ListOrder, address_cursor};
 pub use outcomes::MessageInfo;
 pub(crate) use plans::MigrationPath;

@@ -108,7 +108,7 @@ fn a_label_is_sorted_by_its_type_and_found_by_its_text() {
 }
 
 #[test]
-fn a_misspelt_label_is_refused_beside_a_worker_that_computes_its_labels() {
+fn a_misspelt_label_or_code_is_refused_beside_a_worker_that_computes_its_labels() {
     let shop = Shop::with(
         "import { actor } from 'troupe';
         export const Order = actor(class { touch() {} }, { labels: () => ({ tenant: 'acme', vip: true }) });
@@ -120,6 +120,10 @@ fn a_misspelt_label_is_refused_beside_a_worker_that_computes_its_labels() {
         let refused = shop.troupe(&format!("list --where {filter}"));
         refused.expect_code(1).reports(&[advice]);
     }
+    for command in ["list --code e0305", "dead-letters list --code E03055"] {
+        shop.troupe(command).expect_code(1).reports(&["`E0305`"]);
+    }
+    shop.troupe("list --code E0305").expect_code(0);
     for filter in ["tenants=3", "colour=red"] {
         shop.troupe(&format!("list --where {filter}"))
             .expect_code(0);

@@ -16,7 +16,7 @@ use transport::{Namespace, ShardId};
 
 use crate::administration::{DeadLetterAction, DeadLetterId};
 use crate::gateway::queries::DeadLetters;
-use crate::gateway::{GatewayError, outcomes};
+use crate::gateway::{GatewayError, check_error_code, outcomes};
 use crate::http::Context;
 use crate::http::request::{
     Body, PAGE_MAX, Parameters, PathParameters, WaitName, delivery, page_default,
@@ -64,6 +64,9 @@ pub(in crate::http) async fn list(
         .administration()?
         .dead_letters(&namespace, &filter, begin, limit);
     let found = found.await?;
+    if found.is_empty() && after.is_none() {
+        check_error_code(filter.code.as_deref())?;
+    }
     let last = found.last().filter(|_| found.len() == limit);
     let next = last.map(|((shard, number), _)| format!("{}/{number}", shard.0));
     let now_ms = context.gateway()?.groups().wall_ms();
@@ -148,6 +151,9 @@ async fn settle(
         .administration()?
         .settle_dead_letters(&namespace, &filter, action);
     let letters = settled.await?;
+    if letters == 0 {
+        check_error_code(filter.code.as_deref())?;
+    }
     Ok(Json(DeadLettersResult { letters }))
 }
 

@@ -188,9 +188,17 @@ fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
         row.push(states.chain(early).collect::<Vec<_>>().join(", "));
         row
     });
+    // The shards count a cancelled run as killed.
+    let titles = statuses.map(|it| {
+        if it == "killed" {
+            "killed/cancelled"
+        } else {
+            it
+        }
+    });
     let heading: Vec<&str> = ["worker", "instances"]
         .into_iter()
-        .chain(statuses)
+        .chain(titles)
         .chain(["waits"])
         .collect();
     output::table(&heading, rows);
