@@ -15,6 +15,7 @@ mod meta;
 mod missed;
 mod service;
 mod stream;
+mod timers;
 mod waits;
 
 use bytes::Bytes;
@@ -45,6 +46,7 @@ pub use missed::{MissReason, MissedTimes};
 pub use service::{AttemptError, GateRecord, Rate, RequestState, ServiceLimit};
 pub(crate) use service::{Claim, DispatcherRecord, Permit, RequestRecord, Ticket};
 pub use stream::{ReaderEpoch, StreamMark, StreamRecord};
+pub use timers::{TimerRecord, TimerRecords};
 pub use waits::{WaitCounts, WaitRecord};
 
 /// The lifecycle status of an instance.
@@ -529,17 +531,6 @@ impl Mailbox {
     }
 }
 
-/// A timer that an instance has set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TimerRecord {
-    /// The timer's number within the run.
-    pub timer: u64,
-    /// When it is due, in milliseconds of shard time.
-    pub due_ms: u64,
-    /// The stamp of the input whose turn set the timer. It is the cause of the timer's turn.
-    pub cause: Stamp,
-}
-
 /// The stored record of an instance. Its mailbox, history and output are stored separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceRecord {
@@ -574,7 +565,7 @@ pub struct InstanceRecord {
     /// Whether the run queue already has a job to process this instance's mailbox.
     pub wake_queued: bool,
     /// Timers, by number.
-    pub timers: Vec<TimerRecord>,
+    pub timers: TimerRecords,
     /// The numbers of its retained output values.
     pub output: Span,
     /// The number of consecutive failures.

@@ -170,7 +170,7 @@ impl Segments {
         store: &mut dyn StateStore,
         key: &[u8],
         segments: Vec<Bytes>,
-        summary: Bytes,
+        summary: Option<Bytes>,
     ) {
         let (matched, replaced) = match_rows(std::mem::take(&mut self.rows), split(segments));
         // New rows take the lowest free numbers, so that a changed segment usually overwrites its old row.
@@ -202,7 +202,7 @@ impl Segments {
         store.put(&row_key(self.id, ORDER_ROW), order);
         let head = keys::encode_record(&Head {
             id: self.id,
-            summary: (summary.len() <= ROW_BYTES_MAX).then_some(summary),
+            summary: summary.filter(|it| it.len() <= ROW_BYTES_MAX),
         });
         store.put(key, [&[SEGMENTED], &head[..]].concat().into());
     }
@@ -310,7 +310,7 @@ mod tests {
                 _ => segments.rotate_left(at),
             }
             let before = store.unflushed_bytes();
-            stored.put(&mut *store, b"key", segments.clone(), Bytes::new());
+            stored.put(&mut *store, b"key", segments.clone(), Some(Bytes::new()));
             store.commit(round as u64 + 1).unwrap();
             assert!(round == 0 || store.unflushed_bytes() - before < 1300);
             assert_eq!(store.scan(&[], None, 99).unwrap().len(), segments.len() + 2);
@@ -329,12 +329,12 @@ mod tests {
     #[test]
     fn a_reader_with_an_outdated_head_gets_the_current_record() {
         let (mut store, mut stored) = (store(), Segments::new(7));
-        stored.put(&mut *store, b"key", vec![segment(1)], Bytes::new());
+        stored.put(&mut *store, b"key", vec![segment(1)], Some(Bytes::new()));
         let head = store.get(b"key").unwrap().unwrap();
         let read = |store: &dyn StateStore| large::assemble_latest(store, b"key", head.clone());
 
         let long = Bytes::from(vec![2; 3 * ROW_BYTES_MAX + 1]);
-        stored.put(&mut *store, b"key", vec![long.clone()], long.clone());
+        stored.put(&mut *store, b"key", vec![long.clone()], Some(long.clone()));
         assert_eq!(read(&*store).unwrap(), Some(long.clone()));
         assert_eq!(large::get_summary(&*store, b"key").unwrap(), Some(long));
         store.delete(&row_key(7, 1));

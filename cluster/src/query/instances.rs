@@ -96,8 +96,9 @@ pub fn is_large(reader: &dyn StateRead, address: &Address) -> Result<bool, Query
 
 /// Returns when the instance's next delay or timeout ends, in milliseconds of shard time.
 pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u64>, QueryError> {
-    let timers = summary(reader, address)?.map(|record| record.timers);
-    let due = timers.into_iter().flatten().map(|timer| timer.due_ms);
+    let record = summary(reader, address)?;
+    let timers = record.iter().flat_map(|record| record.timers.iter());
+    let due = timers.map(|timer| timer.due_ms);
     Ok(due.min())
 }
 

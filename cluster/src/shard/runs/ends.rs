@@ -143,7 +143,7 @@ impl Workers {
 
     pub(in crate::shard) fn cancel_timers(&mut self, instance: &mut Instance) {
         let record = &mut *instance.record;
-        for set in std::mem::take(&mut record.timers) {
+        for set in std::mem::take(&mut *record.timers) {
             self.timers.cancel(
                 &mut *self.routing.records.store,
                 TimerKind::Worker,

@@ -7,7 +7,9 @@ use vm::CallId;
 use crate::codes;
 use crate::engine::{Program, WorkerFacts};
 use crate::message::{ProgramId, Spawn};
-use crate::record::{Failure, InstanceRecord, InstanceStatus, KeptState, Mailbox, Span, TurnInput};
+use crate::record::{
+    Failure, InstanceRecord, InstanceStatus, KeptState, Mailbox, Span, TimerRecords, TurnInput,
+};
 use crate::shard::{Records, ShardError};
 
 /// The cause of a new run.
@@ -106,7 +108,7 @@ impl Records {
             watcher: spawn.watcher,
             mailbox: Mailbox::default(),
             wake_queued: false,
-            timers: Vec::new(),
+            timers: TimerRecords::default(),
             output: Span::default(),
             failures: 0,
             backoff_until_ms: None,

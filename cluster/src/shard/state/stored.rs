@@ -14,6 +14,9 @@ use crate::large::{self, Layout, PIECE_BYTES, Segments};
 use crate::record::InstanceRecord;
 use crate::store::StateStore;
 
+/// The size from which the timers are a segment of their own. The record then has no summary, which each turn would write.
+const SEPARATE_TIMERS_BYTES_MIN: usize = 4 << 10;
+
 /// Returns the size from which a record is segmented. Below it, the additional rows would cost more than they save.
 fn segmented_bytes_min(semantics: Semantics) -> usize {
     if semantics.stores_inputs_once() {
@@ -166,16 +169,18 @@ impl Stored {
     }
 }
 
-/// Returns the encoding of a record with this snapshot in segments, and its encoding without a snapshot and `config`.
+/// Returns the encoding of a record with this snapshot in segments, and its summary, which lacks the snapshot and `config`.
 fn encode_segments(
     record: &mut InstanceRecord,
     snapshot: Option<Vec<Bytes>>,
-) -> (Vec<Bytes>, Bytes) {
+) -> (Vec<Bytes>, Option<Bytes>) {
     let large_fields = (record.snapshot.take(), std::mem::take(&mut record.config));
-    let summary = keys::encode_record(&*record);
+    let timers = std::mem::take(&mut record.timers);
+    let skeleton = keys::encode_record(&*record);
     (record.snapshot, record.config) = large_fields;
+    record.timers = timers;
 
-    // These fields precede the snapshot and `config`, each of which takes one byte in the summary.
+    // The snapshot, `config` and the timers each take one byte of the skeleton. The fields before them give their positions.
     let identity = (&record.address, record.slot, record.run, record.run_number);
     let progress = (record.step, record.history_first);
     let leading = (
@@ -185,7 +190,18 @@ fn encode_segments(
         &record.worker,
         progress,
     );
-    let trailing = summary.slice(keys::encode_record(&leading).len() + 2..);
+    let middle = (
+        &record.outbox,
+        &record.watcher,
+        &record.mailbox,
+        record.wake_queued,
+    );
+    let middle_at = keys::encode_record(&leading).len() + 2;
+    let timers_at = middle_at + keys::encode_record(&middle).len() - 1;
+    let timers = record
+        .timers
+        .encoded(|all| keys::encode_record(all).slice(1..));
+    let trailing = skeleton.slice(timers_at + 1..);
     let snapshot_bytes = snapshot.as_ref();
     let snapshot_bytes = snapshot_bytes.map(|all| all.iter().map(Bytes::len).sum::<usize>());
     let config = record.config.bytes();
@@ -196,6 +212,12 @@ fn encode_segments(
 
     let mut segments = snapshot.unwrap_or_default();
     segments.insert(0, keys::encode_record(&(leading, snapshot_bytes)));
-    segments.extend([config_head, config.clone(), trailing]);
-    (segments, summary)
+    segments.extend([config_head, config.clone()]);
+    if timers.len() >= SEPARATE_TIMERS_BYTES_MIN {
+        segments.extend([skeleton.slice(middle_at..timers_at), timers, trailing]);
+        return (segments, None);
+    }
+    let summary = Bytes::from([&skeleton[..timers_at], &timers, &trailing].concat());
+    segments.push(summary.slice(middle_at..));
+    (segments, Some(summary))
 }

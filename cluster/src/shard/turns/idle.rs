@@ -75,7 +75,7 @@ impl Workers {
             // The run has survived every check since that input, and each has restarted its idle time.
             let since_check_ms = records.now_ms.saturating_sub(input_ms) % idle.after_ms.max(1);
             record.last_input_ms = records.now_ms - since_check_ms;
-            for timer in &mut record.timers {
+            for timer in record.timers.iter_mut() {
                 timer.cause.time = HybridTime::new(timers_ms, 0);
             }
             self.reset_idle_timer(&mut instance, idle.after_ms);

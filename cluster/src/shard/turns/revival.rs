@@ -53,7 +53,7 @@ impl BeforeFailure {
         Some(BeforeFailure {
             step: record.step,
             snapshot: snapshot.filter(|it| it.len() <= FRAME_BYTES_MAX)?,
-            timers: record.timers.clone(),
+            timers: record.timers.to_vec(),
             reply: trigger.as_message(&record.address)?,
         })
     }

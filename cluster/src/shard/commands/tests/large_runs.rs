@@ -144,6 +144,23 @@ fn a_small_change_to_the_large_state_of_a_class_writes_little() {
 }
 
 #[test]
+fn a_call_does_not_rewrite_the_timers_of_many_schedules() {
+    let fill = "list(n, i => schedule.set(`at ${i}`, { after: '1d', method: 'set' })).length";
+    let script = class(fill, "{}").replace("{ actor }", "{ actor, schedule }");
+    let mut replicas = Replicas::new(vm::semantics::LATEST, &script);
+    assert!(replicas.send("n", 2000) > 300_000);
+    // The step's number grows by a byte on the way, which shifts all later fields.
+    for item in 0..130 {
+        let written = replicas.0[0].shard.store().unflushed_bytes();
+        let message = format!(r#"{{ "type": "set", "i": {item} }}"#);
+        send_json(&mut replicas.0[0], "Big/a", &message);
+        let written = replicas.0[0].shard.store().unflushed_bytes() - written;
+        assert!(written < 32_000, "{written} for call {item}");
+    }
+    replicas.assert_canonical();
+}
+
+#[test]
 fn one_large_instance_stays_cached_beyond_the_budget_while_it_is_in_use() {
     const BUDGET: usize = 1 << 20;
     let Replicas([mut bench, _]) =

@@ -28,7 +28,7 @@
 use std::collections::BTreeSet;
 
 use crate::protocol::{Note, StepKey, key_text};
-use crate::tasks::table::{Call, Doubt, LoggedKey, RecordId, RequestHash, Try};
+use crate::tasks::table::{Call, Doubt, KeySpace, LoggedKey, RecordId, RequestHash, Tag, Try};
 use crate::tasks::turn::Scheduler;
 use crate::tasks::turn::options::Options;
 use js::codes;
@@ -229,6 +229,13 @@ impl<'p> Scheduler<'_, 'p> {
         let slot = |id: HeapId, at: usize| self.machine.node(id).slot(at).as_node();
         let waits = table.waits.iter().map(|open| open.promise);
         let promises = waits.chain(table.calls.iter().map(|call| call.promise));
+        // Nodes keep their order, so a timer that is older than all these scopes is in none of them.
+        let spaces = table.ledger.spaces.tagged(KeySpace::UNCHECKED, Tag::SET);
+        let owners = table.doubts.iter().map(|doubt| doubt.owner);
+        let examined = spaces.map(|(_, space)| space.scope).chain(owners);
+        let oldest = examined.flatten().map(HeapId::index).min();
+        let oldest = oldest.unwrap_or(u32::MAX);
+        let timers = table.timers.iter().filter(|it| it.terms.index() > oldest);
         let scopes = promises
             .map(|promise| self.scope_of(promise))
             .chain(
@@ -237,12 +244,7 @@ impl<'p> Scheduler<'_, 'p> {
                     .iter()
                     .map(|call| slot(*call, coroutine::SCOPE)),
             )
-            .chain(
-                table
-                    .timers
-                    .iter()
-                    .map(|timer| slot(timer.terms, wait::SCOPE)),
-            )
+            .chain(timers.map(|timer| slot(timer.terms, wait::SCOPE)))
             .chain(table.handlers.iter().map(|handler| Some(handler.scope)));
         let active: BTreeSet<_> = scopes
             .filter_map(|scope| self.handler_of(scope).map(HeapId::index))
