@@ -4,6 +4,7 @@ mod checkpoints;
 mod dead_letters;
 mod erasures;
 pub(super) mod frames;
+mod moves;
 pub(super) mod outputs;
 pub(super) mod past_settings;
 pub(super) mod pruning;

@@ -109,5 +109,9 @@ predicates! {
         expires_history,
         /// A label that is a string is sorted as text, even if it reads like a number.
         keeps_label_types,
+        /// Of an idle actor's consecutive migrations, only the last keeps its snapshot in history.
+        supersedes_migrations,
+        /// A schedule stays paused while its worker is undeployed, so that a rollback does not start it.
+        keeps_paused_schedules,
     }
 }

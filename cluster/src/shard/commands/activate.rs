@@ -67,7 +67,9 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
             if workers.routing.records.semantics.has_live_values() {
                 renew_sources(workers, &address);
             }
-            workers.routing.records.resume_schedule(&address)?;
+            if !workers.routing.records.semantics.keeps_paused_schedules() {
+                workers.routing.records.resume_schedule(&address)?;
+            }
             workers
                 .routing
                 .records

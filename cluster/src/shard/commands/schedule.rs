@@ -26,10 +26,11 @@ pub(crate) fn apply(shard: &mut Shard, request: &ScheduleRequest) -> Result<Outc
                     }
                 }
                 if let (Some(first_ms), Some(last_ms)) = (times.first(), times.last()) {
-                    workers
-                        .routing
-                        .records
-                        .remove_missed(name, &(*first_ms..=*last_ms))?;
+                    workers.routing.records.remove_backfilled(
+                        name,
+                        &schedule,
+                        &(*first_ms..=*last_ms),
+                    )?;
                 }
             }
         }

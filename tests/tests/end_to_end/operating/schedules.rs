@@ -26,6 +26,9 @@ fn a_schedule_is_paused_resumed_and_triggered() {
     let view =
         || cluster.any().http().get("/v1/schedules").expect(200).body["schedules"][0].clone();
     assert_eq!(view()["paused"], true);
+    shell(&["undeploy", "Report"]).expect_code(0);
+    cluster.deploy(&[REPORT]);
+    assert_eq!(view()["paused"], true);
     shell(&["schedules", "resume", "Report"]).expect_code(0);
     assert_eq!(view()["paused"], false);
 

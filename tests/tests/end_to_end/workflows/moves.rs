@@ -126,3 +126,32 @@ export const Invoice = workflow(async () => step('charge', () => 1, {{ key: 'a' 
     shop.deploy(&source("collect", "formerly: 'charge'"))
         .expect_code(0);
 }
+
+#[test]
+fn the_history_of_an_idle_actor_keeps_one_copy_for_many_deploys() {
+    let script = |release: u32| {
+        format!(
+            "import {{ actor }} from 'troupe';
+export const Notes = actor(class {{
+  text = '';
+  write() {{ this.text = Array.from({{ length: 5000 }}, () => crypto.randomUUID()).join(); }}
+  read() {{ return [this.text.length, {release}]; }}
+}});"
+        )
+    };
+    let shop = Shop::with(&script(0));
+    shop.call("Notes/1 write");
+    for release in 1..=4 {
+        shop.deploy(&script(release)).expect_code(0);
+    }
+    let metrics = shop.0.nodes[0].http().get("/metrics").text;
+    let sizes = metrics
+        .lines()
+        .filter(|it| it.starts_with("troupe_history_bytes") && !it.contains("_max"));
+    let bytes: f64 = sizes
+        .map(|it| it.rsplit(' ').next().unwrap().parse::<f64>().unwrap())
+        .sum();
+    assert!((185_000.0..370_000.0).contains(&bytes), "{bytes}");
+    assert_eq!(shop.call("Notes/1 read"), serde_json::json!([184_999, 4]));
+    shop.troupe("replay Notes/1").expect_code(0);
+}

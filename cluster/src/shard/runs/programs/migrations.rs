@@ -405,7 +405,9 @@ impl Workers {
         }
         let facts = self.routing.installed(program)?.ok();
         let facts = facts.and_then(|program| program.worker(&instance.record.worker));
-        let records = &self.routing.records;
+        let facts = facts.unwrap_or_default();
+        let records = &mut self.routing.records;
+        records.supersede_migration(&instance, &facts)?;
         let calls = records.service_calls(instance.run.as_deref());
         let dropped = records.dropped_calls(calls, Some(&*moved.run));
         self.routing.send_withdrawals(&instance.record, dropped)?;
@@ -426,8 +428,8 @@ impl Workers {
         self.routing.records.remove_handler_errors(record)?;
         self.routing.records.export_spans(record, moved.spans);
         *instance.run = Some(moved.run);
-        self.start_idle_timer(&mut instance, &facts.unwrap_or_default());
-        self.set_history_timer(&instance.record, &facts.unwrap_or_default());
+        self.start_idle_timer(&mut instance, &facts);
+        self.set_history_timer(&instance.record, &facts);
         let mut done = self.perform(&mut instance, &trigger, moved.effects, FactLog::default())?;
         let outcome = TurnOutcome::Waiting;
         self.routing.records.note_turn(
@@ -440,9 +442,8 @@ impl Workers {
         )?;
         if let Some(run) = &mut *instance.run {
             let records = &mut self.routing.records;
-            if facts.is_some_and(|facts| facts.labelled) {
-                // A run that has left its `withState` block has no state to compute labels from, so it keeps its
-                // labels.
+            if facts.labelled {
+                // A run that has left its `withState` block has no state to compute labels from, so it keeps them.
                 records.label(&instance.record, &mut **run)?;
             } else {
                 records.set_labels(&instance.record, &LabelsRecord::default())?;

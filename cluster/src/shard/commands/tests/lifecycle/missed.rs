@@ -39,6 +39,17 @@ fn an_outage_is_logged_and_reported_until_it_is_backfilled() {
 }
 
 #[test]
+fn a_backfill_of_some_missed_times_leaves_the_others() {
+    let mut bench = Bench::empty();
+    bench.deploy(&hourly(Missed::Skip));
+    bench.advance(5 * HOUR_MS + HOUR_MS / 2);
+    let times = vec![2 * HOUR_MS, 3 * HOUR_MS];
+    receipt(control_schedule(&mut bench, ScheduleAction::Run(times)));
+    let reason = MissReason::Unavailable;
+    assert_eq!(missed(&bench), [(1, 1, 1, reason), (4, 5, 2, reason)]);
+}
+
+#[test]
 fn skipped_and_paused_times_are_reported_in_ranges() {
     let mut program = hourly(Missed::Skip);
     program.workers[0].schedule.as_mut().unwrap().overlap = Overlap::Skip;
