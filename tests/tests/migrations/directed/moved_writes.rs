@@ -58,3 +58,37 @@ fn a_write_that_moves_into_or_out_of_a_waiting_step_is_made_once() {
     assert_eq!(repeated, [""; 0]);
     assert_eq!(refused, [""; 0]);
 }
+
+#[test]
+fn no_flag_lets_a_completed_step_move_behind_the_wait() {
+    for name in ["'pay'", "`pay ${id}`"] {
+        let pay = format!("await step({name}, () => bank.charge());");
+        let scripts = [[&pay, "await sleep('1d');"], ["await sleep('1d');", &pay]];
+        let programs =
+            scripts.map(|lines| compile(&function(&format!("const id = 7; {}", lines.concat()))));
+        let log = outcome(&programs, "order", "reply | last-timer");
+        assert!(log.contains("would run twice"), "{name}: {log}");
+    }
+}
+
+#[test]
+fn a_run_in_a_saga_needs_its_history_only_if_the_code_before_its_wait_has_changed() {
+    let script = |refund: &str, end: &str| {
+        compile(&function(&format!(
+            "return saga(async () => {{
+              await step('pay', () => bank.charge(), {{ undo: () => bank.{refund}() }});
+              await sleep('1d');
+              return '{end}';
+            }});"
+        )))
+    };
+    let migrated = |new| {
+        outcome(
+            &[script("refund", "shipped"), new],
+            "",
+            "reply prune | last-timer",
+        )
+    };
+    assert_eq!(migrated(script("refund", "sent")), "=sent");
+    assert!(migrated(script("void", "shipped")).starts_with("stays: "));
+}

@@ -117,13 +117,13 @@ pub(super) fn resolved_token(code: &Code, instruction: Instruction) -> Option<St
     })
 }
 
-/// Returns whether a module variable is the export `state` of `troupe`, which is a built-in function.
-fn is_imported_state(code: &Code, variable: u32) -> bool {
+/// Returns whether a module variable is this export of `troupe`.
+pub(super) fn is_imported(code: &Code, variable: u32, export: &str) -> bool {
     let standard = code.standard.as_deref();
     let declared = standard.and_then(|it| it.variables.get(variable as usize));
     let file = declared.and_then(|it| code.sources.file(it.file as usize));
     let name = code.variable_name(variable).to_string();
-    name == "state" && file.is_some_and(|(source, _)| source.name.starts_with("troupe:api/"))
+    name == export && file.is_some_and(|(source, _)| source.name.starts_with("troupe:api/"))
 }
 
 fn native_name(code: &Code, native: u32) -> &str {
@@ -476,7 +476,9 @@ impl Reader<'_> {
                 Kind::Literal(Data::Number(-number)),
             ),
             (Ambient(_), _) => self.leaf(&token, Kind::Api),
-            (GetModule(at), _) if is_imported_state(self.code, at) => self.leaf("state", Kind::Api),
+            (GetModule(at), _) if is_imported(self.code, at, "state") => {
+                self.leaf("state", Kind::Api)
+            }
             (GetGlobal(_), _) => self.leaf(&token, Kind::Global),
             (GetModule(at), _) => self.leaf(
                 self.variables.get(&token).unwrap_or(&token),

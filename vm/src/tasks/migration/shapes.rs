@@ -69,6 +69,11 @@ pub(super) fn extended_literals(old: Unit<'_>, new: Unit<'_>) -> Vec<(Vec<String
             !olds.contains_key(*after) && before.intersection(after).count() * 2 >= before.len()
         });
         added.find_map(|(after, (function, at))| {
+            // Code that still reads the keys that the literal has lost accepts both forms.
+            let lost = Vec::from_iter(before.difference(after));
+            if !lost.is_empty() && lost.iter().all(|name| read.contains(*name)) {
+                return None;
+            }
             let name = after.difference(before).find(|name| read.contains(*name))?;
             let description = format!(
                 "an object without the property `{name}`, which {} now sets",

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bodies::StepKind;
+use super::bodies::{StepKind, is_imported};
 use super::digests::{Digests, Item, combine, loop_around};
 use super::plan::{TaskPlan, Unchanged};
 use super::script::{Script, Unit};
@@ -171,13 +171,16 @@ fn only_calls(script: &Script<'_>, caller: u32) -> Vec<(u32, u32, u32)> {
             {
                 return None;
             }
+            let is_saga = match callee.kind {
+                Kind::Module(variable) => is_imported(unit.code, variable, "saga"),
+                Kind::Api => callee.label == "saga",
+                _ => false,
+            };
             match (
                 &callee.kind,
                 arguments.first().map(|first| (&first.kind, first.start)),
             ) {
-                (Kind::Api, Some((Kind::Function(inner), at))) if callee.label == "saga" => {
-                    Some((*inner, at, step.at))
-                }
+                (_, Some((Kind::Function(inner), at))) if is_saga => Some((*inner, at, step.at)),
                 (Kind::Module(variable), _) => {
                     let closure = unit.module_value(*variable)?.as_node()?;
                     let helper = unit.function_of(closure)?;

@@ -101,10 +101,12 @@ impl Policy {
             .steps
             .difference(&old.steps)
             .filter(|_| is_unchecked);
-        match removed
-            .chain(earlier)
-            .find(|step| new.steps.contains(*step))
-        {
+        let gains_computed_step = new.computed_steps() > old.computed_steps();
+        let may_follow = |step: &&String| {
+            new.steps.contains(*step)
+                || gains_computed_step && !self.wholes[0].steps.contains(*step)
+        };
+        match removed.chain(earlier).find(may_follow) {
             Some(step) => Err(Blocker::MovedStep(step.clone())),
             None => Ok(()),
         }

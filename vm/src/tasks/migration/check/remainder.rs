@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::tasks::Tasks;
-use crate::tasks::migration::bodies::token;
+use crate::tasks::migration::bodies::{is_imported, token};
 use crate::tasks::migration::digests::{Digests, Item, combine, loop_around};
 use crate::tasks::migration::script::Unit;
 use js::bytecode::Instruction;
@@ -59,6 +59,9 @@ pub(super) struct Remainder {
     words: BTreeSet<String>,
     /// The names that it passes to `step`.
     pub(super) steps: BTreeSet<String>,
+    /// The number of its calls of `step`, and of those that begin with a name and a function.
+    step_calls: usize,
+    named_step_calls: usize,
     /// Whether it starts within a loop.
     pub(super) is_in_loop: bool,
 }
@@ -107,11 +110,14 @@ impl Remainder {
 
     fn add_words(&mut self, unit: Unit<'_>, instructions: &[Instruction]) {
         let mut is_step = false;
-        for instruction in instructions {
+        for (at, instruction) in instructions.iter().enumerate() {
             match *instruction {
-                Instruction::Constant(at)
-                    if let Some(Data::Text(text)) = unit.code.constants.get(at as usize) =>
+                Instruction::Constant(index)
+                    if let Some(Data::Text(text)) = unit.code.constants.get(index as usize) =>
                 {
+                    let is_whole =
+                        matches!(instructions.get(at + 1), Some(Instruction::Closure(_)));
+                    self.named_step_calls += usize::from(is_step && is_whole);
                     self.steps.extend(is_step.then(|| text.to_string()));
                     self.words.insert(text.to_string());
                 }
@@ -120,9 +126,18 @@ impl Remainder {
                 }
                 _ => {}
             }
-            is_step = matches!(instruction, Instruction::Ambient(_))
-                && token(unit.code, *instruction) == "step";
+            is_step = match *instruction {
+                Instruction::GetModule(variable) => is_imported(unit.code, variable, "step"),
+                Instruction::Ambient(_) => token(unit.code, *instruction) == "step",
+                _ => false,
+            };
+            self.step_calls += usize::from(is_step);
         }
+    }
+
+    /// Returns the number of its calls of `step` whose names may be computed.
+    pub(super) fn computed_steps(&self) -> usize {
+        self.step_calls - self.named_step_calls
     }
 
     pub(super) fn mentions(&self, name: &str) -> bool {
