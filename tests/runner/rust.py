@@ -77,6 +77,9 @@ PATTERNS = {
         "resume::turns_can_be_suspended_at_any_instruction",
         "snapshots::storing_between_turns_changes_nothing",
         "snapshots::a_trap_leaves_the_worker_as_it_was",
+        # CI runs `a_class_in_its_file` and `mutated_programs`, which are similar.
+        "tree_forms::a_workflow_in_its_file_does_not_change_the_result_of_a_tree",
+        "snapshots::damaged_programs_are_rejected_or_run",
         # CI runs similar tests with workflows and actors.
         "/cluster_simulation one_seed",
         "bench::command_trees_are_measured",
@@ -88,6 +91,7 @@ PATTERNS = {
         "simulation::seeded_bugs_are_caught",
         "simulation::the_ledger_shows",
         "the_checks_find_the_faults_of_semantics_3",
+        "the_checks_find_unsafe_migrations_that_were_accepted",
     ],
     Group.PARTITIONS: ["/end_to_end partitions::", "namespaces/unit tests::error_includes"],
     Group.FAILOVER: ["/end_to_end failover::"],
