@@ -68,9 +68,10 @@ impl Stored {
 
     fn deploy(&self, source: &str, migrate: &Value) -> Response {
         let files = json!([{ "name": "ported.ts", "source": source }]);
+        let modules = json!([{ "name": "troupe.project.json", "source": "{}" }]);
         self.http().post(
             "/v1/programs",
-            &json!({ "files": files, "migrate": migrate }),
+            &json!({ "files": files, "modules": modules, "migrate": migrate }),
         )
     }
 

@@ -71,9 +71,8 @@ pub fn forgotten_variables(old: &Program, new: &Program, given: &Variables) -> V
         names = plain.map(|(name, _)| name.clone()).collect();
     }
     let is_used = |name: &str| {
-        new.sources()
-            .iter()
-            .any(|it| it.name != FILE && mentions(&it.text, name))
+        let mut sources = new.sources().iter().filter(|it| it.name != FILE);
+        sources.any(|it| mentions(&it.text, name) || it.is_own() && may_read_any_variable(it))
     };
     let is_secret = |name: &String| {
         after
@@ -87,6 +86,28 @@ pub fn forgotten_variables(old: &Program, new: &Program, given: &Variables) -> V
             && is_used(name)
     });
     names
+}
+
+/// Returns whether a file uses `process.env` other than to read a variable by its name.
+fn may_read_any_variable(source: &Source) -> bool {
+    let mut is_found = false;
+    with_file(source, |file| {
+        let nodes = file.semantic.nodes();
+        is_found = nodes.iter().any(|node| {
+            let is_environment = matches!(node.kind(), AstKind::StaticMemberExpression(it)
+                if it.property.name == "env" && it.object.is_specific_id("process"));
+            is_environment
+                && match nodes.parent_kind(node.id()) {
+                    AstKind::StaticMemberExpression(_) => false,
+                    AstKind::ComputedMemberExpression(it) => literal_text(&it.expression).is_none(),
+                    AstKind::VariableDeclarator(it) => {
+                        !matches!(&it.id, BindingPattern::ObjectPattern(it) if it.rest.is_none())
+                    }
+                    _ => true,
+                }
+        });
+    });
+    is_found
 }
 
 /// Returns the variables that a file reads from `process.env` by their names. It must have passed the nesting check.

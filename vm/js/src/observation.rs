@@ -59,6 +59,8 @@ pub struct Observations {
     pub functions: BTreeSet<u32>,
     /// The errors that the engine has thrown, and that the script has not caught.
     pub bugs: Vec<ScriptError>,
+    /// Whether `JSON.stringify` has turned `NaN` into `null`.
+    pub has_hidden_nan: bool,
     /// The last read at each place, which a loop over records repeats.
     last: BTreeMap<u32, LastRead>,
 }

@@ -9,7 +9,7 @@ use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::data::{Data, FunctionIndex};
 use js::image::layout::coroutine;
-use js::image::{Class, Intrinsic, Key, Slot, view};
+use js::image::{Attributes, Class, Entry, HeapNode, Intrinsic, Key, Slot};
 use js::observation::{KEYS_MAX, Shape, shape_of};
 use js::text::Text;
 
@@ -81,9 +81,8 @@ impl Records {
             match node.class {
                 Class::Object => {
                     for entry in node.properties.iter() {
-                        let is_own_field =
-                            id == tasks.root && Key::of_entry(&entry.key).is_private();
-                        if is_own_field || !matches!(entry.key, Slot::Symbol(_)) {
+                        let is_private = Key::of_entry(&entry.key).is_private();
+                        if is_private || !matches!(entry.key, Slot::Symbol(_)) {
                             visit(&entry.value);
                         }
                     }
@@ -95,6 +94,71 @@ impl Records {
             }
         }
     }
+}
+
+/// Returns whether a node is data, or an object, a class or a closure of the script itself. An object of any other class,
+/// such as a client, is meant to be created again.
+fn is_own_data(program: &Program, tasks: &Tasks, node: &HeapNode) -> bool {
+    let is_own_function = |function: &HeapNode| {
+        let details = program.code().details(FunctionIndex(function.word));
+        function.class == Class::Closure
+            && details.is_some_and(|it| it.origin == FileOrigin::Script)
+    };
+    let constructor = || {
+        let properties = &tasks.node(node.prototype?)?.properties;
+        let entry = properties.get(Key::from("constructor").slot())?;
+        tasks.node(entry.value.as_node()?)
+    };
+    match node.class {
+        Class::Array | Class::Map | Class::Set | Class::Date | Class::Variable => true,
+        Class::Object => {
+            node.prototype
+                .is_none_or(|it| it == Intrinsic::ObjectPrototype.id())
+                || constructor().is_some_and(is_own_function)
+        }
+        _ => is_own_function(node),
+    }
+}
+
+/// Returns the values of a node, without the properties that the engine adds to a function on demand.
+fn contents(node: &HeapNode) -> Vec<Slot> {
+    let is_data = |entry: &&Entry| {
+        entry.attributes().has(Attributes::ENUMERABLE) || Key::of_entry(&entry.key).is_private()
+    };
+    let entries = node.entries().into_iter().flat_map(|it| it.iter());
+    let entries = entries.chain(node.properties.iter().filter(is_data));
+    let values = entries.flat_map(|entry| [&entry.key, &entry.value]);
+    values.chain(node.slots.iter()).cloned().collect()
+}
+
+/// Returns whether a run has changed any of the script's own data that a value of the base leads to.
+fn has_changed_data(program: &Program, tasks: &Tasks, value: &Slot) -> bool {
+    let is_foreign = |slot: &Slot| {
+        let node = slot.as_node().and_then(|id| tasks.node(id));
+        node.is_some_and(|it| !is_own_data(program, tasks, it))
+    };
+    let (mut open, mut seen) = (Vec::from_iter(value.reference()), BTreeSet::new());
+    while let Some(id) = open.pop() {
+        let nodes = tasks
+            .base
+            .nodes
+            .get(id.index() as usize)
+            .zip(tasks.node(id));
+        let Some((initial, now)) = nodes.filter(|_| seen.insert(id.index())) else {
+            continue;
+        };
+        if !is_own_data(program, tasks, now) {
+            continue;
+        }
+        let (before, after) = (contents(initial), contents(now));
+        let is_changed = |(old, new): (&Slot, &Slot)| old != new && !is_foreign(new);
+        let has_changed = before.len() != after.len() || before.iter().zip(&after).any(is_changed);
+        if has_changed && !std::ptr::eq(initial, now) {
+            return true;
+        }
+        open.extend(after.iter().filter_map(Slot::reference));
+    }
+    false
 }
 
 impl Worker {
@@ -128,30 +192,10 @@ impl Worker {
         records
     }
 
-    /// Returns the top-level variables of the script's own files that hold plain data, and that the run has changed.
-    pub fn changed_module_variables(&self, program: &Program) -> BTreeSet<String> {
+    /// Returns the names of the top-level variables of the script's own files whose data the run has changed.
+    pub fn changed_module_variables(&self, program: &Program) -> Vec<String> {
         let (code, Some(tasks)) = (program.code(), self.tasks.as_deref()) else {
-            return BTreeSet::new();
-        };
-        let initial = |id: HeapId| tasks.base.nodes.get(id.index() as usize);
-        let is_changed = |slot: &Slot| {
-            let before = match slot {
-                Slot::Variable(id) => initial(*id).map_or(slot, |variable| variable.slot(0)),
-                value => value,
-            };
-            let now = tasks.value_of(slot);
-            // The object of any other class, such as a client, is meant to be created again.
-            let is_plain = now
-                .as_node()
-                .and_then(|id| tasks.node(id))
-                .is_none_or(|node| {
-                    matches!(
-                        node.class,
-                        Class::Array | Class::Map | Class::Set | Class::Date
-                    ) || node.class == Class::Object
-                        && node.prototype == Some(Intrinsic::ObjectPrototype.id())
-                });
-            is_plain && tasks.view(now).encode() != view(&initial, before).encode()
+            return Vec::new();
         };
         let variables = code
             .standard
@@ -163,7 +207,7 @@ impl Worker {
                 let file = code.sources.file(variable.file as usize);
                 !slot.is_empty()
                     && file.is_some_and(|(source, _)| source.is_own())
-                    && is_changed(slot)
+                    && has_changed_data(program, tasks, slot)
             });
         own.filter_map(|(variable, _)| Some(code.keys.get(variable.name as usize)?.to_string()))
             .collect()

@@ -51,10 +51,13 @@ impl ExternalServices for Answers {
             .as_ref()
             .map(ToString::to_string)
             .unwrap_or_default();
+        let headers = message.property("headers").filter(|_| service == HTTP);
+        let headers = Data::object_from([("headers", headers.cloned().unwrap_or_default())]);
         let recorded = self.0.note_request(
             &sender,
             &Destination::of(service, &message),
             &contents(service, &message),
+            &headers.unwrap_or_default(),
         );
         let answer = || recorded.unwrap_or_else(|| Body::from_data(invented(service)));
         Some(RequestEvent::Answer(request.call.map(|_| answer())))

@@ -10,11 +10,12 @@ use cluster::{Body, ProgramId};
 use parking_lot::Mutex;
 use vm::observation::{Observations, Observer};
 use vm::worker::Records;
-use vm::{Data, Program, QueryContext, ScriptError, Worker};
+use vm::{Data, Intent, Program, QueryContext, ScriptError, Worker};
 
 use super::Sample;
 use super::destination::{Destination, INVENTED};
 use super::outcome::{Bug, Outcome, Output, Reader, kind_of, parts_of};
+use super::ruins::ruins_of;
 use super::scripts::Scripts;
 use crate::event::{data, script_error};
 use crate::recording::engine::Supervisor;
@@ -23,7 +24,7 @@ use crate::recording::engine::Supervisor;
 const TURNS_MAX: usize = 400;
 const INSTANCE_TURNS_MAX: usize = 100;
 /// The number of timers that an instance may set in a scene. Further ones never fire, which ends loops and schedules.
-const TIMERS_MAX: usize = 12;
+const TIMERS_MAX: usize = 32;
 
 #[derive(Default)]
 struct Play {
@@ -35,6 +36,7 @@ struct Play {
     /// The requests of the old world, if this is another. Only those are known to get their recorded answers.
     expected: Option<BTreeSet<String>>,
     requests: BTreeSet<String>,
+    has_invented_answer: bool,
 }
 
 pub(super) struct Director {
@@ -99,6 +101,9 @@ impl Play {
         outcome
             .functions
             .extend(seen.functions.into_iter().map(|it| (program, it)));
+        if seen.has_hidden_nan {
+            outcome.hides_nan.insert(reader.instance.clone());
+        }
         if let Some(error) = seen.bugs.into_iter().next() {
             let is_doubtful = is_doubtful || outcome.is_blind;
             outcome
@@ -149,7 +154,39 @@ impl Play {
         }
     }
 
+    fn add_ruins(&mut self, reader: &Reader, output: Output, value: &Data) {
+        // An invented answer can ruin any value. Those of the old world only serve as excuses.
+        if self.has_invented_answer && self.expected.is_some() {
+            return;
+        }
+        let hides_nan = matches!(output, Output::Request(..))
+            && self.outcome.hides_nan.contains(&reader.instance);
+        let ruins = ruins_of(value, hides_nan);
+        if !ruins.is_empty() {
+            let known = self.outcome.ruins.entry((reader.instance.clone(), output));
+            known.or_default().extend(ruins);
+        }
+    }
+
+    fn note_results(&mut self, reader: &Reader, ran: &TurnResult) {
+        for effect in &ran.effects {
+            if let Effect::Send {
+                body,
+                intent: Intent::Reply(_),
+                ..
+            }
+            | Effect::Respond { body, .. } = effect
+            {
+                self.add_ruins(reader, Output::Result, &data(body));
+            }
+        }
+        if let End::Completed(result) = &ran.end {
+            self.add_ruins(reader, Output::Result, &data(result));
+        }
+    }
+
     fn add_output(&mut self, reader: &Reader, output: Output, value: &Data) {
+        self.add_ruins(reader, output.clone(), value);
         if !self.outcome.is_blind {
             self.outcome
                 .outputs
@@ -231,6 +268,7 @@ impl Director {
         sender: &str,
         destination: &Destination,
         contents: &Data,
+        headers: &Data,
     ) -> Option<Body> {
         let (mut play, reader) = (self.play.lock(), Reader::new(sender, None));
         let output = |count| Output::Request(destination.to_string(), count);
@@ -242,6 +280,7 @@ impl Director {
         };
         let count = (0..TURNS_MAX).find(is_unused).unwrap_or(TURNS_MAX);
         play.add_output(&reader, output(count), contents);
+        play.add_ruins(&reader, output(count), headers);
         let request = format!("{destination} {}", contents.to_json());
         let is_expected = play
             .expected
@@ -323,6 +362,8 @@ impl Supervisor for Director {
             play.note_old_run(&reader, input, &ran);
         }
         play.note_timers(instance, &ran.effects);
+        play.has_invented_answer |= is_invented(input);
+        play.note_results(&reader, &ran);
         play.note(reader, program, seen, is_invented(input));
         ran
     }

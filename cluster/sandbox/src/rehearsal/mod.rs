@@ -8,7 +8,10 @@ mod answers;
 mod destination;
 mod director;
 mod finding;
+mod mixtures;
+mod orphans;
 mod outcome;
+mod ruins;
 mod rules;
 mod sample;
 mod scenes;
@@ -21,7 +24,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cluster::ProgramId;
-use cluster::command::Route;
+use cluster::command::{CheckedRun, Route};
 use transport::Address;
 use vm::Program;
 use vm::migration::Plan;
@@ -30,7 +33,7 @@ use crate::{SandboxError, Settings};
 use director::Director;
 use outcome::Outcome;
 use rules::Comparison;
-use scenes::Scene;
+use scenes::{Cue, Scene};
 use scripts::Scripts;
 use unreached::Coverage;
 use world::Worlds;
@@ -57,12 +60,17 @@ pub struct Change {
     pub plans: BTreeMap<(String, ProgramId), Plan>,
     /// The workflows that call `upgrade()`.
     pub loops: BTreeSet<String>,
+    /// The verdicts of the sampled runs that can migrate, once they are known. If they are given from the start, the deploy
+    /// itself moves those runs.
+    pub verdicts: Option<Vec<CheckedRun>>,
 }
 
 /// The state of a rehearsal that has paused.
 pub enum Progress {
     /// It needs these instances, as far as they exist.
     Needs(Vec<Address>),
+    /// It needs the verdicts of the sampled runs.
+    NeedsVerdicts,
     /// It has played all scenes, or was aborted.
     Done,
 }
@@ -135,7 +143,12 @@ impl Rehearsal {
         self.worlds.add(&self.scripts, instance)
     }
 
-    /// Plays scenes until one calls an instance that is not in the sample.
+    /// Sets the verdicts that [`Rehearsal::play`] has asked for.
+    pub fn set_verdicts(&mut self, verdicts: Vec<CheckedRun>) {
+        self.scripts.change.verdicts = Some(verdicts);
+    }
+
+    /// Plays scenes until one needs something that the sample lacks.
     ///
     /// # Errors
     /// If a world cannot be copied.
@@ -153,7 +166,13 @@ impl Rehearsal {
             let comparison =
                 Comparison::new(&self.scripts, &self.worlds.holders, &scene, [&old, &mixed]);
             let mut findings = comparison.findings();
+            if findings.is_empty() {
+                findings.extend(comparison.orphan());
+            }
             if findings.is_empty() && comparison.may_be_wrong_mixture() {
+                if self.scripts.change.verdicts.is_none() {
+                    return Ok(Progress::NeedsVerdicts);
+                }
                 let new = self.worlds.play_migrated(&self.scripts, &scene)?;
                 findings.extend(
                     comparison
@@ -162,7 +181,10 @@ impl Rehearsal {
                 );
             }
             self.findings.extend(findings);
-            self.coverage.add(&self.scripts, &old, &mixed);
+            if !matches!(scene.cue, Cue::Start(..)) {
+                self.coverage
+                    .add(&self.scripts, &comparison, [&old, &mixed]);
+            }
             self.scenes.pop_front();
         }
         Ok(Progress::Done)

@@ -40,6 +40,8 @@ pub(super) enum Output {
     Request(String, usize),
     Getter(String),
     Fields,
+    /// The result of a method or a run. Only its ruined parts are recorded.
+    Result,
 }
 
 impl std::fmt::Display for Output {
@@ -48,6 +50,7 @@ impl std::fmt::Display for Output {
             Output::Request(destination, _) => write!(out, "request `{destination}`"),
             Output::Getter(name) => write!(out, "getter `{name}`"),
             Output::Fields => out.write_str("state"),
+            Output::Result => out.write_str("result"),
         }
     }
 }
@@ -108,6 +111,10 @@ pub(super) struct Outcome {
     pub(super) bugs: BTreeMap<Reader, Bug>,
     /// The outputs of each instance, up to the first use of an invented answer.
     pub(super) outputs: BTreeMap<(String, Output), Parts>,
+    /// The ruined parts of the outputs, and of the headers of requests.
+    pub(super) ruins: BTreeMap<(String, Output), Parts>,
+    /// The instances in which `JSON.stringify` has turned `NaN` into `null`.
+    pub(super) hides_nan: BTreeSet<String>,
     /// The types of the results that runs on older code have received from each worker.
     pub(super) results: BTreeMap<(String, String), Vec<Kind>>,
     /// The objects that runs on older code have sent, each with a sender.

@@ -1,8 +1,8 @@
-//! Compares the outcomes of a scene. A deploy may change what workers do, but not in these three ways:
+//! Compares the outcomes of a scene. A deploy may change what workers do, but not in these ways:
 //!
 //! - **A lost read.** Code no longer finds a property of an old value, and reads one that the value lacks.
-//! - **A new bug.** Only Mixed throws an error of the engine, or shows `NaN` or `undefined` where Old has a value.
-//! - **A wrong mixture.** Old and New agree on an output, but Mixed differs.
+//! - **A new bug.** Only Mixed throws an error of the engine, or shows `NaN` or `undefined`.
+//! - [**Orphaned data**](super::orphans), or a [**wrong mixture**](super::mixtures).
 
 use std::collections::BTreeSet;
 
@@ -12,55 +12,27 @@ use vm::observation::{Kind, Read, Shape};
 use vm::worker::Records;
 
 use super::finding::{Finding, Origin};
-use super::outcome::{Outcome, Output, Reader};
+use super::outcome::{Outcome, Output, Reader, kind_of};
+use super::ruins::{is_ruined, quote};
 use super::scenes::{Cue, Scene};
 use super::scripts::{Scripts, worker_of};
 use super::world::Holder;
 
 type Reads = BTreeSet<(ProgramId, Read)>;
 
-const QUOTE_MAX: usize = 60;
-
 /// A part of an output that differs between Old and Mixed.
-struct Difference<'a> {
-    key: &'a (String, Output),
-    path: &'a str,
-    old: &'a Data,
+pub(super) struct Difference<'a> {
+    pub(super) key: &'a (String, Output),
+    pub(super) path: &'a str,
+    pub(super) old: &'a Data,
     mixed: Option<&'a Data>,
 }
 
-fn is_same(one: Option<&Data>, other: Option<&Data>) -> bool {
+pub(super) fn is_same(one: Option<&Data>, other: Option<&Data>) -> bool {
     match (one, other) {
         (Some(Data::Number(one)), Some(Data::Number(other))) => one.total_cmp(other).is_eq(),
         _ => one == other,
     }
-}
-
-/// Returns whether a value is what JavaScript makes of a missing or mistyped one.
-fn is_garbled(value: &Data) -> bool {
-    match value {
-        Data::Number(number) | Data::Date(number) => number.is_nan(),
-        Data::Text(text) => {
-            let text = text.to_string_lossy();
-            ["undefined", "NaN", "[object Object]"]
-                .iter()
-                .any(|it| text.contains(it))
-        }
-        _ => false,
-    }
-}
-
-fn quote(value: Option<&Data>) -> String {
-    let mut text = match value {
-        None | Some(Data::Undefined) => "nothing".to_owned(),
-        Some(Data::Number(number)) if number.is_nan() => "NaN".to_owned(),
-        Some(value) => value.to_json(),
-    };
-    if text.len() > QUOTE_MAX {
-        text.truncate(text.floor_char_boundary(QUOTE_MAX));
-        text.push('…');
-    }
-    text
 }
 
 impl std::fmt::Display for Difference<'_> {
@@ -95,11 +67,11 @@ fn is_other_kind(old: Kind, mixed: Kind) -> bool {
 }
 
 pub(super) struct Comparison<'a> {
-    scripts: &'a Scripts,
-    holders: &'a [Holder],
-    scene: &'a Scene,
-    old: &'a Outcome,
-    mixed: &'a Outcome,
+    pub(super) scripts: &'a Scripts,
+    pub(super) holders: &'a [Holder],
+    pub(super) scene: &'a Scene,
+    pub(super) old: &'a Outcome,
+    pub(super) mixed: &'a Outcome,
     /// The objects in the scene's message.
     cue: BTreeSet<Shape>,
 }
@@ -112,7 +84,8 @@ impl<'a> Comparison<'a> {
         [old, mixed]: [&'a Outcome; 2],
     ) -> Self {
         let mut records = Records::default();
-        if let Cue::Waiting(message) | Cue::Borrowed(message) = &scene.cue {
+        if let Cue::Waiting(message) | Cue::Borrowed(message) | Cue::Start(message, _) = &scene.cue
+        {
             records.add_data(message, &BTreeSet::new());
         }
         Comparison {
@@ -127,6 +100,10 @@ impl<'a> Comparison<'a> {
 
     /// Returns the lost reads, or else a new bug.
     pub(super) fn findings(&self) -> Vec<Finding> {
+        // A new run has no old values, and its input may change in any way.
+        if matches!(self.scene.cue, Cue::Start(..)) {
+            return Vec::new();
+        }
         let readers = self
             .mixed
             .reads
@@ -157,13 +134,14 @@ impl<'a> Comparison<'a> {
                 .or_else(bug);
         }
         if findings.is_empty() && !self.has_outdated_arguments() {
-            findings.extend(self.new_bug().or_else(|| self.garbled_output()));
+            let ruin = || self.ruined_output().or_else(|| self.new_ruin());
+            findings.extend(self.new_bug().or_else(ruin));
         }
         findings
     }
 
     /// Returns where an object of this shape comes from, if it is from before the deploy.
-    fn origin(&self, reader: &Reader, shape: &Shape) -> Option<Origin> {
+    pub(super) fn origin(&self, reader: &Reader, shape: &Shape) -> Option<Origin> {
         let holders = self
             .holders
             .iter()
@@ -198,12 +176,15 @@ impl<'a> Comparison<'a> {
         all.filter(move |(_, it)| it.found.is_none() && !old.contains(&(&it.name, &it.shape)))
     }
 
-    /// Returns whether the new code expects other arguments than the borrowed ones, which its clients will send.
-    fn has_outdated_arguments(&self) -> bool {
-        let mut misses = self.new_misses();
-        misses.any(|(reader, it)| {
-            self.cue.contains(&it.shape) && self.origin(reader, &it.shape).is_none()
-        })
+    /// Returns whether the new code expects other arguments than the borrowed ones, which its clients will send, and lacks
+    /// nothing else in an old value.
+    pub(super) fn has_outdated_arguments(&self) -> bool {
+        let (of_old_values, others): (Vec<_>, Vec<_>) = self
+            .new_misses()
+            .partition(|(reader, it)| self.origin(reader, &it.shape).is_some());
+        let of_arguments = others.iter().filter(|(_, it)| self.cue.contains(&it.shape));
+        let names = BTreeSet::from_iter(of_arguments.map(|(_, it)| &it.name));
+        !names.is_empty() && of_old_values.iter().all(|(_, it)| names.contains(&it.name))
     }
 
     /// Finds new code that misreads an old value.
@@ -232,10 +213,12 @@ impl<'a> Comparison<'a> {
                         )
                 })
             })?;
-            // An optional property that was absent before is a successor only if the new code supplies it.
+            // An optional property that was absent before is a successor only if the sources show that.
             let was_optional = of_object().any(|(_, it)| it.name == miss.name);
             let is_supplied = || {
-                scripts.outline(*program).writes(added) && !scripts.outline(*before).writes(added)
+                let [old, new] = [*before, *program].map(|it| scripts.outline(it));
+                let gone = lost.name.as_deref().unwrap_or_default();
+                old.is_successor(&new, added, gone)
             };
             let is_waived = [worker, worker_of(origin.instance())]
                 .iter()
@@ -378,7 +361,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Iterates over the differences within the outputs that both worlds have, those of requests first.
-    fn differences(&self) -> impl Iterator<Item = Difference<'a>> {
+    pub(super) fn differences(&self) -> impl Iterator<Item = Difference<'a>> {
         let mixed = &self.mixed.outputs;
         let mut outputs = Vec::from_iter(
             self.old
@@ -397,26 +380,53 @@ impl<'a> Comparison<'a> {
             // Fields may be renamed or converted, so only one that is ruined counts.
             parts.filter(|it| {
                 !is_same(Some(it.old), it.mixed)
-                    && (it.key.1 != Output::Fields || it.mixed.is_some_and(is_garbled))
+                    && (it.key.1 != Output::Fields || it.mixed.is_some_and(is_ruined))
             })
         })
     }
 
-    fn garbled_output(&self) -> Option<Finding> {
-        let misses = Vec::from_iter(self.new_misses());
+    fn ruined_output(&self) -> Option<Finding> {
         let difference = self.differences().find(|it| {
-            let was_value = !it.old.is_nullish() && !is_garbled(it.old);
-            let mut own = misses
-                .iter()
-                .filter(|(reader, _)| reader.instance == it.key.0);
+            let was_value = !it.old.is_nullish() && !is_ruined(it.old);
+            let misses = self.new_misses();
+            let mut own = misses.filter(|(reader, _)| reader.instance == it.key.0);
             was_value
                 && match it.mixed {
                     // JSON turns NaN into `null`, and leaves out `undefined`. A deploy may also do either on purpose.
-                    Some(Data::Null | Data::Undefined) => own.next().is_some(),
+                    Some(Data::Null) => self.mixed.hides_nan.contains(&it.key.0),
+                    Some(Data::Undefined) => own.next().is_some(),
                     None => own.any(|(_, miss)| miss.name.as_deref() == it.path.rsplit('.').next()),
-                    Some(value) => is_garbled(value),
+                    Some(value) => is_ruined(value),
                 }
         })?;
+        Some(self.ruin(difference.key, difference.to_string()))
+    }
+
+    /// Finds a ruined value for which Old has no counterpart, such as one in a new field.
+    fn new_ruin(&self) -> Option<Finding> {
+        self.mixed.ruins.iter().find_map(|(key, parts)| {
+            let (instance, output) = key;
+            // A value that was ruined before can have moved to any other place.
+            let earlier = self.old.ruins.iter().filter(|((it, _), _)| it == instance);
+            let earlier = BTreeSet::from_iter(earlier.flat_map(|(_, it)| it.values()).map(kind_of));
+            let is_new = |value: &Data| match kind_of(value) {
+                Kind::Text => earlier.is_empty(),
+                kind => !earlier.contains(&kind),
+            };
+            let (path, value) = parts.iter().find(|(_, value)| is_new(value))?;
+            let mut effect = format!(
+                "the {output} of {instance} would have {}",
+                quote(Some(value))
+            );
+            if !path.is_empty() {
+                effect = format!("{effect} as `{path}`");
+            }
+            (!self.scripts.accepts_old_values(worker_of(instance))).then(|| self.ruin(key, effect))
+        })
+    }
+
+    fn ruin(&self, (instance, output): &(String, Output), effect: String) -> Finding {
+        let misses = Vec::from_iter(self.new_misses());
         let reads = self.mixed.reads.values().flatten();
         let miss = reads
             .filter(|(_, read)| misses.iter().any(|(_, it)| *it == read))
@@ -427,89 +437,16 @@ impl<'a> Comparison<'a> {
                     self.scripts.place(*program, read.offset)
                 ))
             });
-        Some(Finding {
-            cause: format!("{} {}", worker_of(&difference.key.0), difference.key.1),
+        Finding {
+            cause: format!("{} {output}", worker_of(instance)),
             problem: format!(
                 "{}{}",
                 miss.unwrap_or_else(|| "a value is ruined ".to_owned()),
                 self.situation()
             ),
-            effect: Some(difference.to_string()),
+            effect: Some(effect),
             remedy: "make the code accept the old values too, for example with a default"
                 .to_owned(),
-        })
-    }
-
-    /// Returns a request that only Old makes, if both have run to their ends.
-    fn missing_request(&self) -> Option<&'a (String, Output)> {
-        let is_whole = [self.old, self.mixed]
-            .iter()
-            .all(|it| !it.is_blind && !it.is_cut);
-        let mut requests = self
-            .old
-            .outputs
-            .keys()
-            .filter(|key| matches!(key.1, Output::Request(..)));
-        requests
-            .find(|key| !self.mixed.outputs.contains_key(*key))
-            .filter(|_| is_whole)
-    }
-
-    /// Returns a request that only Mixed makes, if Old has run to its end.
-    fn extra_request(&self) -> Option<&'a (String, Output)> {
-        let mut requests = self
-            .mixed
-            .outputs
-            .keys()
-            .filter(|key| matches!(key.1, Output::Request(..)));
-        requests
-            .find(|key| !self.old.outputs.contains_key(*key))
-            .filter(|_| !self.old.is_blind && !self.old.is_cut)
-    }
-
-    fn old_run(&self) -> Option<&'a Holder> {
-        let has_run = |it: &&Holder| self.mixed.instances.contains(&it.address.to_string());
-        let has_plan = |it: &&Holder| {
-            self.scripts
-                .change
-                .plans
-                .contains_key(&(it.address.name().to_owned(), it.program))
-        };
-        self.holders.iter().filter(has_run).find(has_plan)
-    }
-
-    /// Returns whether the scene is worth playing in New.
-    pub(super) fn may_be_wrong_mixture(&self) -> bool {
-        let differs = self.differences().next().is_some()
-            || self.missing_request().or(self.extra_request()).is_some();
-        differs && self.old_run().is_some() && !self.has_outdated_arguments()
-    }
-
-    pub(super) fn wrong_mixture(&self, new: &Outcome) -> Option<Finding> {
-        let agrees = |it: &Difference<'_>| {
-            new.outputs
-                .get(it.key)
-                .is_some_and(|parts| is_same(parts.get(it.path), Some(it.old)))
-        };
-        let changed = self
-            .differences()
-            .find(agrees)
-            .map(|it| (it.key, it.to_string()));
-        let missing = self
-            .missing_request()
-            .filter(|key| new.outputs.contains_key(*key));
-        let missing = missing.map(|key| (key, format!("{} would not send its {}", key.0, key.1)));
-        let extra = self
-            .extra_request()
-            .filter(|key| !new.outputs.contains_key(*key) && !new.is_blind && !new.is_cut);
-        let extra = extra.map(|key| (key, format!("{} would send a further {}", key.0, key.1)));
-        let ((instance, output), effect) = changed.or(missing).or(extra)?;
-        let run = &self.old_run()?.address;
-        Some(Finding {
-            cause: format!("{} {output}", worker_of(instance)),
-            problem: format!("{run} keeps its old code, and goes wrong together with the new code, although each release is right by itself"),
-            effect: Some(effect),
-            remedy: "keep the meaning of the values that they exchange, or move the waiting runs with `troupe deploy --migrate`".to_owned(),
-        })
+        }
     }
 }

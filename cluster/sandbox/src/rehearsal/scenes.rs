@@ -13,6 +13,9 @@ use crate::event::data;
 /// The number of a worker's instances whose methods are called.
 const CALLED_MAX: usize = 4;
 
+/// The key of the runs that scenes start.
+const NEW_KEY: &str = "rehearsal";
+
 #[derive(Clone)]
 pub(super) enum Cue {
     /// Its timers fire, and its open requests are answered.
@@ -21,6 +24,8 @@ pub(super) enum Cue {
     Waiting(Data),
     /// It gets a call like an earlier one. The next real call may have other arguments.
     Borrowed(Data),
+    /// It does not exist yet, and starts with the input of another run. It then gets calls like earlier ones.
+    Start(Data, Vec<Data>),
 }
 
 #[derive(Clone)]
@@ -86,6 +91,25 @@ fn calls(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) -> Opti
     Some(kept.filter_map(call).collect())
 }
 
+/// Returns the start of a new run like a sampled one, if the deploy changes its workflow.
+fn start_like(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) -> Option<Scene> {
+    let view = &instance.view;
+    let program = scripts.program(view.program)?;
+    if !scripts.change.activated.contains_key(&view.worker)
+        || !program.is_workflow(program.worker(&view.worker)?)
+    {
+        return None;
+    }
+    let run = cluster::query::run(program, view).ok()??;
+    Some(Scene {
+        instance: local(&view.address.with_key(NEW_KEY).ok()?)?,
+        cue: Cue::Start(
+            run.config().clone(),
+            calls(scripts, sample, instance).unwrap_or_default(),
+        ),
+    })
+}
+
 /// Returns the scenes, the most telling first.
 pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Scene> {
     let scene = |address, cue| {
@@ -115,6 +139,7 @@ pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Scene> {
             scenes.extend(
                 calls.filter_map(|call| scene(&instance.view.address, Cue::Borrowed(call))),
             );
+            scenes.extend(start_like(scripts, sample, instance));
         }
     }
     scenes

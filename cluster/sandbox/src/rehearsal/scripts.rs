@@ -71,9 +71,13 @@ impl Scripts {
 
     /// Returns whether the deploy raises the `version` of a worker without a `migrate`.
     pub(super) fn accepts_old_values(&self, worker: &str) -> bool {
-        let [old, new] = [&self.change.deployed, &self.change.activated]
-            .map(|names| self.program(*names.get(worker)?)?.worker(worker));
-        new.zip(old)
-            .is_some_and(|(new, old)| new.accepts_values_of(old))
+        let definition = |id: &ProgramId| self.program(*id)?.worker(worker);
+        let [old, new] = [&self.change.deployed, &self.change.activated].map(|it| it.get(worker));
+        // A migration after the deploy takes runs from earlier programs.
+        let plans = self.change.plans.keys();
+        let earlier = plans.filter(|(name, _)| name == worker && old == new);
+        let mut olds = earlier.map(|(_, id)| id).chain(old).filter_map(definition);
+        new.and_then(definition)
+            .is_some_and(|new| olds.any(|old| new.accepts_values_of(old)))
     }
 }

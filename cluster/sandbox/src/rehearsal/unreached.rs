@@ -10,14 +10,15 @@ use compiler::{Outline, Replacement, Unit};
 
 use super::finding::{Finding, Origin};
 use super::outcome::Outcome;
+use super::rules::Comparison;
 use super::scripts::Scripts;
 use super::world::Holder;
 
 /// The evidence of the scenes about each unit of the sources.
 #[derive(Default)]
 pub(super) struct Coverage {
-    /// The properties that units have found in Old.
-    found: BTreeSet<(String, String)>,
+    /// The properties that units have found in Old, each with whether it was in a value from before the deploy.
+    found: BTreeSet<(String, String, bool)>,
     /// The units of the new programs that have run.
     reached: BTreeSet<String>,
 }
@@ -117,21 +118,24 @@ fn judge(
 }
 
 impl Coverage {
-    pub(super) fn add(&mut self, scripts: &Scripts, old: &Outcome, mixed: &Outcome) {
+    pub(super) fn add(
+        &mut self,
+        scripts: &Scripts,
+        comparison: &Comparison<'_>,
+        [old, mixed]: [&Outcome; 2],
+    ) {
         let unit_at =
             |program, offset| Some(scripts.outline(program).unit_at(offset)?.0.to_owned());
         // A blind scene may have ended before the read in Mixed.
         let is_whole =
             |reader| !mixed.bugs.contains_key(reader) && mixed.reads.contains_key(reader);
-        for (program, read) in old
-            .reads
-            .iter()
-            .filter(|(reader, _)| is_whole(*reader))
-            .flat_map(|(_, reads)| reads)
-        {
-            let name = read.name.clone().filter(|_| read.found.is_some());
-            self.found
-                .extend(name.and_then(|name| Some((unit_at(*program, read.offset)?, name))));
+        for (reader, reads) in old.reads.iter().filter(|(reader, _)| is_whole(*reader)) {
+            for (program, read) in reads.iter().filter(|(_, it)| it.found.is_some()) {
+                if let Some((unit, name)) = unit_at(*program, read.offset).zip(read.name.clone()) {
+                    let is_old = comparison.origin(reader, &read.shape).is_some();
+                    self.found.insert((unit, name, is_old));
+                }
+            }
         }
         let functions = mixed
             .functions
@@ -141,14 +145,20 @@ impl Coverage {
             .extend(functions.filter_map(|(program, offset)| unit_at(*program, *offset)));
     }
 
+    /// Returns whether a scene has shown what becomes of the values that a replacement concerns.
+    fn has_judged(&self, replacement: &Replacement) -> bool {
+        let Replacement { unit, gone, .. } = replacement;
+        let is_found = |is_old| self.found.contains(&(unit.clone(), gone.clone(), is_old));
+        // A copy of an old value has no origin. Only its other properties tell it from a temporary object.
+        let siblings = replacement.siblings.as_ref();
+        siblings.is_some_and(|siblings| is_found(true) || siblings.is_empty() && is_found(false))
+    }
+
     pub(super) fn findings(&self, scripts: &Scripts, holders: &[Holder]) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (old, new) in scripts.successions() {
             for replacement in scripts.outline(old).replacements(&scripts.outline(new)) {
-                let is_reached = self
-                    .found
-                    .contains(&(replacement.unit.clone(), replacement.gone.clone()));
-                if !is_reached || replacement.siblings.is_none() {
+                if !self.has_judged(&replacement) {
                     findings.extend(
                         holders
                             .iter()

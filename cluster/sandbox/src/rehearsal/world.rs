@@ -1,7 +1,7 @@
 //! The three sandboxes of a rehearsal.
 //!
 //! *Old* has the deployed release. *Mixed* has the state after the deploy, in which actors run the new code and waiting runs
-//! keep theirs. *New* is like Mixed, but those runs have been migrated too.
+//! keep theirs. *New* is like Mixed, but those runs have been migrated too. A deploy with `--migrate` moves them in both.
 
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -160,6 +160,11 @@ impl Worlds {
         activate(&mut old, &scripts.change.deployed)?;
         let mut mixed = old.duplicate(Answers(Arc::clone(&director)), engine)?;
         deploy(&mut mixed, scripts)?;
+        for run in scripts.change.verdicts.iter().flatten() {
+            if let Some(address) = local(&run.address) {
+                migrate(&mut mixed, scripts, &address, &run.verdict)?;
+            }
+        }
         let mut worlds = Worlds {
             old,
             mixed,
@@ -209,13 +214,15 @@ impl Worlds {
             let before = self.run_of(&self.old, &address)?.and_then(|(view, run)| {
                 Some(run.changed_module_variables(scripts.program(view.program)?))
             });
-            let after = run.changed_module_variables(program);
+            let mut reset = before.unwrap_or_default();
+            // Several files can have a variable of one name, and a deploy can rename the files.
+            for kept in run.changed_module_variables(program) {
+                if let Some(at) = reset.iter().position(|it| *it == kept) {
+                    reset.remove(at);
+                }
+            }
             self.holders.push(Holder {
-                reset: before
-                    .into_iter()
-                    .flatten()
-                    .filter(|it| !after.contains(it))
-                    .collect(),
+                reset,
                 is_moved: scripts.is_new(view.program)
                     || scripts.change.loops.contains(address.name()),
                 records: run.records(program, &self.director.choices),
@@ -260,6 +267,13 @@ impl Worlds {
         self.director
             .begin(std::ptr::eq(base, &raw const self.old), &instance, timers);
         self.read(&world, &scene.instance)?;
+        if let Cue::Start(input, _) = &scene.cue {
+            match world.start_once(&scene.instance, input.clone()) {
+                // The new code may expect another input.
+                Ok(()) | Err(SandboxError::Refused(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
         for message in self.cues(&world, scene)? {
             world.inject(message)?;
         }
@@ -288,8 +302,11 @@ impl Worlds {
             body,
             intent,
         };
-        if let Cue::Waiting(body) | Cue::Borrowed(body) = &scene.cue {
-            return Ok(vec![message(None, body.clone(), Intent::CLIENT_CALL)]);
+        let call = |body: &Data| message(None, body.clone(), Intent::CLIENT_CALL);
+        match &scene.cue {
+            Cue::Waiting(body) | Cue::Borrowed(body) => return Ok(vec![call(body)]),
+            Cue::Start(_, calls) => return Ok(calls.iter().map(call).collect()),
+            Cue::Time => {}
         }
         let run = self.run_of(world, &scene.instance)?;
         let requests = run.map(|(_, run)| run.requests()).unwrap_or_default();
@@ -325,35 +342,45 @@ impl Worlds {
         self.play(self.new.get_or_init(|| new), scene)
     }
 
-    /// The copies have no history, so a run takes its plan without the usual checks. One that cannot stays as it is.
+    /// A run without a verdict takes its plan if that needs no history, and otherwise stays as it is.
     fn migrated(&self, scripts: &Scripts) -> Result<World, SandboxError> {
         let mut world = self.copy(&self.mixed)?;
-        for Holder {
-            address, program, ..
-        } in &self.holders
-        {
-            if let Some(plan) = scripts
-                .change
-                .plans
-                .get(&(address.name().to_owned(), *program))
-                && let Some(view) =
-                    query::instance_without_snapshot(world.state(), address).map_err(unreadable)?
-            {
-                world.apply_checked(MigrateChecked {
-                    name: address.without_key(),
-                    to: ProgramId(plan.to().0),
-                    plans: vec![(*program, plan.encode().into())],
-                    runs: vec![CheckedRun {
-                        address: address.clone(),
-                        run: view.run,
-                        program: *program,
-                        verdict: Verdict::Planned.encode().into(),
-                    }],
-                })?;
-            }
+        let planned = Verdict::Planned.encode();
+        for Holder { address, .. } in &self.holders {
+            let mut runs = scripts.change.verdicts.iter().flatten();
+            let run = runs.find(|it| local(&it.address).as_ref() == Some(address));
+            let verdict = run.map_or(&planned[..], |it| &it.verdict);
+            migrate(&mut world, scripts, address, verdict)?;
         }
         Ok(world)
     }
+}
+
+/// Moves the copy of a run, if the deploy has a plan for it.
+fn migrate(
+    world: &mut World,
+    scripts: &Scripts,
+    address: &Address,
+    verdict: &[u8],
+) -> Result<(), SandboxError> {
+    let view = query::instance_without_snapshot(world.state(), address).map_err(unreadable)?;
+    let plans = &scripts.change.plans;
+    if let Some(view) = view
+        && let Some(plan) = plans.get(&(address.name().to_owned(), view.program))
+    {
+        world.apply_checked(MigrateChecked {
+            name: address.without_key(),
+            to: ProgramId(plan.to().0),
+            plans: vec![(view.program, plan.encode().into())],
+            runs: vec![CheckedRun {
+                address: address.clone(),
+                run: view.run,
+                program: view.program,
+                verdict: verdict.to_vec().into(),
+            }],
+        })?;
+    }
+    Ok(())
 }
 
 fn restore(

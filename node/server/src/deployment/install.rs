@@ -6,14 +6,32 @@ use cluster::message::ProgramId;
 use cluster::outcome::Outcome;
 use cluster::system::SystemCommand;
 use futures::future::try_join_all;
-use transport::ShardId;
+use transport::{Namespace, ShardId};
+use vm::Semantics;
 
-use super::Deployment;
+use super::{Deployed, Deployment};
 use crate::gateway::GatewayError;
 use crate::gateway::queries::SharedProgram;
 use crate::program_cache::SHARED_BYTES_MIN;
 
 impl Deployment {
+    /// Installs the program of a deploy. One that serves its names cannot be collected, but a recovered shard may lack it.
+    pub(super) async fn install_unless_deployed(
+        &self,
+        namespace: &Namespace,
+        each: &Deployed,
+    ) -> Result<(), GatewayError> {
+        if self.is_deployed(namespace, each) && self.gateway.supports(Semantics::shares_programs) {
+            let shards = self.gateway.shards().into_iter();
+            let reads = shards.map(|shard| self.gateway.read(shard, SharedProgram(each.id())));
+            if try_join_all(reads).await?.iter().all(Option::is_some) {
+                return Ok(());
+            }
+        }
+        self.install(each.program.encode().into(), each.program.is_standard())
+            .await
+    }
+
     /// Installs a program. That is idempotent, and decoding a large one can outlast a request on a busy node.
     pub(super) async fn install(
         &self,

@@ -42,6 +42,7 @@ use crate::administration::Administration;
 use crate::gateway::{Gateway, GatewayError};
 pub use callers::CallerFindings;
 pub use collection::collect_programs;
+use compilations::{Reads, RecordingFiles};
 pub use conversions::accepted_risks;
 pub use declared_hosts::continue_declared_writes;
 pub use follow::{Followed, Moves, Reach, Target};
@@ -153,13 +154,28 @@ impl Deployment {
         };
         let mut scripts = scripts.clone();
         scripts.files.salt = Some(self.record_secrets(&scripts).await?);
-        if let Some(programs) = self.compiled_before(&scripts).await {
-            return Ok(programs);
+        let entries = std::mem::take(&mut scripts.entries);
+        let mut programs = Vec::new();
+        for file in &entries {
+            match self.compiled_before(file, &scripts.files).await {
+                Some(known) => programs.push(known),
+                None => scripts.entries.push(file.clone()),
+            }
         }
-        let programs = compile(&scripts, limits).await?;
+        for (compiled, reads) in compile(scripts, limits).await? {
+            self.compilations.remember(&compiled, reads);
+            programs.push(compiled);
+        }
+        programs.sort_by_key(|it| entries.iter().position(|file| *file == it.file));
         check_names(&programs)?;
-        self.compilations.remember(scripts, &programs);
         Ok(programs)
+    }
+
+    /// Returns whether a program already serves all the names that a deploy assigns to it, and at least one.
+    fn is_deployed(&self, namespace: &Namespace, program: &Deployed) -> bool {
+        let (deployed, id) = (self.gateway.names(namespace), program.id());
+        let names = program.names();
+        !names.is_empty() && names.into_iter().all(|it| deployed.contains(&(it, id)))
     }
 
     /// Checks that every node can run the programs, and that this one accepts their options.
@@ -241,8 +257,8 @@ impl Deployment {
 /// # Errors
 /// If a script does not compile or none defines the worker.
 pub async fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, GatewayError> {
-    let compiled = compile(scripts, BuildLimits::default()).await?;
-    let mut programs = compiled.iter().map(|each| &each.program);
+    let compiled = compile(scripts.clone(), BuildLimits::default()).await?;
+    let mut programs = compiled.iter().map(|(each, _)| &each.program);
     let found = programs.find(|program| program.worker(worker).is_some());
     let missing =
         || GatewayError::BadRequest(format!("none of the scripts defines a worker `{worker}`"));
@@ -252,11 +268,13 @@ pub async fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, Gate
 }
 
 /// Compiles on a blocking thread, because packages can take seconds, during which raft's tasks must keep running.
-async fn compile(scripts: &Scripts, limits: BuildLimits) -> Result<Vec<Deployed>, GatewayError> {
+async fn compile(
+    scripts: Scripts,
+    limits: BuildLimits,
+) -> Result<Vec<(Deployed, Reads)>, GatewayError> {
     /// Bounds the memory and processor time of concurrent deploys.
     static PERMITS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
     let permit = PERMITS.acquire().await;
-    let scripts = scripts.clone();
     let compiled = tokio::task::spawn_blocking(move || {
         let _permit = permit;
         compile_entries(&scripts, &limits)
@@ -266,21 +284,28 @@ async fn compile(scripts: &Scripts, limits: BuildLimits) -> Result<Vec<Deployed>
         .map_err(|error| GatewayError::Script(vec![format!("the compiler failed: {error}")]))?
 }
 
-fn compile_entries(scripts: &Scripts, limits: &BuildLimits) -> Result<Vec<Deployed>, GatewayError> {
+fn compile_entries(
+    scripts: &Scripts,
+    limits: &BuildLimits,
+) -> Result<Vec<(Deployed, Reads)>, GatewayError> {
     let mut deployed = Vec::new();
     let mut errors = Vec::new();
     for entry in &scripts.entries {
-        match compiler::compile_files(entry, &scripts.files, limits) {
-            Ok(compiled) => deployed.push(Deployed {
-                file: entry.clone(),
-                program: compiled.program,
-                lints: compiled.lints,
-                sources: compiled.sources,
-                project: compiled.project,
-                compared_secrets: compiled.compared_secrets,
-                is_return: false,
-                scope: None,
-            }),
+        let files = RecordingFiles::new(&scripts.files);
+        match compiler::compile_files(entry, &files, limits) {
+            Ok(compiled) => deployed.push((
+                Deployed {
+                    file: entry.clone(),
+                    program: compiled.program,
+                    lints: compiled.lints,
+                    sources: compiled.sources,
+                    project: compiled.project,
+                    compared_secrets: compiled.compared_secrets,
+                    is_return: false,
+                    scope: None,
+                },
+                files.into_reads(),
+            )),
             Err(rejected) => errors.extend(rejected.rendered(false)),
         }
     }

@@ -1,5 +1,7 @@
 //! Finds what a deploy would take away from the deployed workers, although its source does not say so.
 
+use std::collections::BTreeSet;
+
 use tokio::time::Instant;
 use transport::{Address, Namespace};
 
@@ -11,8 +13,8 @@ use crate::terminal::shell_word;
 /// The omissions of a deploy, one to a line.
 #[derive(Default)]
 pub(super) struct Omissions {
-    pub(super) problems: std::collections::BTreeSet<String>,
-    pub(super) warnings: Vec<String>,
+    pub(super) problems: BTreeSet<String>,
+    pub(super) warnings: BTreeSet<String>,
 }
 
 impl Deployment {
@@ -30,14 +32,23 @@ impl Deployment {
                 continue;
             };
             let name = system.present_name(namespace, &stored);
-            let owner = system
-                .origins
-                .get(&(namespace.clone(), stored.clone()))
-                .and_then(|it| it.project.as_ref());
-            if let Some((owner, project)) = owner
-                .zip(new.project_name())
-                .filter(|(owner, project)| owner != project)
+            let origin = system.origins.get(&(namespace.clone(), stored.clone()));
+            let before = origin.and_then(|it| it.environment.as_ref());
+            if let Some((before, after)) = before.zip(scripts.files.environment.as_ref())
+                && before != after
             {
+                let warning = format!(
+                    "this changes the namespace from the environment `{before}` to `{after}`"
+                );
+                found.warnings.insert(warning);
+            }
+            let owner = origin.and_then(|it| it.project.as_ref());
+            // The manifest of a stored version, with which the console edits it, has no name.
+            let intruder = match new.project {
+                Some(_) => new.project_name(),
+                None => Some(&new.file),
+            };
+            if let Some((owner, project)) = owner.zip(intruder).filter(|(owner, it)| owner != it) {
                 found.problems.insert(format!(
                     "{name} belongs to the project {owner}; rename it in {project}, or use another namespace; if it has moved, \
                      run `troupe undeploy {}` first, which keeps its instances",

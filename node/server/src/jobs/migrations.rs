@@ -62,7 +62,7 @@ impl Jobs {
             ];
             options.accept.retain(|check| !later.contains(check));
         }
-        MigrationOptions::parse(&options)?;
+        let parsed = MigrationOptions::parse(&options)?;
         let current = self.gateway.require_worker(&name).await?.to_string();
         let program = self
             .deployment
@@ -74,6 +74,14 @@ impl Jobs {
             is_rollback: program.hash().to_string() != current,
             options,
         };
+        if !request.is_rollback && !parsed.restart {
+            let moves = self.moves_of(&name, &request).await?;
+            Box::pin(
+                self.deployment
+                    .rehearse_migration(namespace, &moves, &parsed),
+            )
+            .await?;
+        }
         if request.is_rollback && !request.options.dry_run {
             let moves = self.moves_of(&name, &request).await?;
             self.deployment.offer_moves(&moves).await?;

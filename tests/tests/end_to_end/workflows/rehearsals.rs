@@ -168,3 +168,94 @@ export const Order = workflow(async () => {
     let refused = shop.deploy(&source.replace("net", "gross")).expect_code(1);
     refused.reports(&["failed its rehearsal", "`net`"]);
 }
+
+const BILLING: &str = "import { actor, sleep, step, workflow } from 'troupe';
+const post = body => step('post', () => fetch('https://bank.example/pay', { method: 'POST', body: JSON.stringify(body) }));
+class Numbers { #last = 0; next() { return 'INV-' + ++this.#last; } }
+const numbers = new Numbers();
+class Basket { #items = []; add(item) { this.#items.push(item); } total() { return this.#items[0].cents - (this.#items[0].rebate ?? 0); } }
+export const Account = actor(class {
+  basket = new Basket(); plan = null; totals = new Map();
+  open(plan, item) { this.plan = plan; this.basket.add(item); }
+  invoice() { this.totals.set(1, this.plan.price); return numbers.next() + ` for ${this.plan.iban}`; }
+  sum() { return this.basket.total(); }
+});
+export const Order = workflow(async order => { await sleep('1d'); await post({ amount: order.net - order.fee }); });";
+
+#[test]
+fn a_fault_is_found_wherever_its_value_is_and_no_long_string_is_shown() {
+    let shop = Shop::with(BILLING);
+    shop.call(
+        r#"Account/1 open {"price":900,"iban":"DE89370400440532013000"} {"cents":50,"rebate":5}"#,
+    );
+    shop.call("Account/1 invoice");
+    shop.troupe(r#"start Order --key 1 --input {"net":5000,"fee":500} --wait turn"#)
+        .expect_code(0);
+    for (from, to, cause) in [
+        (
+            "plan.price",
+            "plan.price * this.plan.seats",
+            "NaN as `totals[…]`",
+        ),
+        (
+            "plan.iban}",
+            "plan.iban} ${this.plan.bic}",
+            "a string with \"undefined\"",
+        ),
+        ("rebate", "discount", "Account/1 holds `rebate`"),
+        ("INV-", "INV#", "variable `numbers`"),
+    ] {
+        let refused = shop.deploy(&BILLING.replace(from, to)).expect_code(1);
+        assert!(!refused.stderr.contains("DE8937"), "{}", refused.stderr);
+        refused.reports(&[cause]);
+    }
+    // The run keeps its code, unless it is moved together with its input.
+    shop.deploy(&BILLING.replace("fee", "commission"))
+        .expect_code(0);
+    for command in ["deploy shop.js --migrate", "migrate Order"] {
+        let refused = shop.troupe(command).expect_code(1);
+        refused.reports(&["failed its rehearsal", "`commission`"]);
+    }
+    shop.troupe("migrate Order --accept shape").expect_code(0);
+}
+
+const LOANS: &str = "import { actor, remote, sleep, step, workflow } from 'troupe';
+const payOut = () => step('pay out', () => fetch('https://bank.example/payouts', { method: 'POST' }));
+export const Account = actor(class {
+  fees = [];
+  async open() { /* opened */ this.fees.push(5); }
+  get owed() { return this.fees.reduce((sum, fee) => sum + fee, 0); }
+  repay(id) { return step('book', () => 1, { key: id }); }
+});
+export const Loan = workflow(async name => { await sleep('1d'); await remote(Account, name).open(); await payOut(); });";
+
+#[test]
+fn no_deploy_orphans_data_or_repeats_a_request_that_has_moved() {
+    let shop = Shop::with(LOANS);
+    shop.call("Account/Ann open");
+    shop.call("Account/Ann repay 1");
+    shop.troupe(r#"start Loan --key 1 --input "Ann" --wait turn"#)
+        .expect_code(0);
+    let cached = LOANS.replace("fees = [];", "fees = []; total = 0;");
+    let moved = LOANS.replace(" await payOut(); });", " });");
+    for (source, cause) in [
+        (
+            LOANS.replace("Account, name", "Account, name.toLowerCase()"),
+            "Account/ann instead of Account/Ann",
+        ),
+        (
+            cached.replace("this.fees.reduce((sum, fee) => sum + fee, 0)", "this.total"),
+            "the new field `total`",
+        ),
+        (
+            LOANS.replace("key: id", "key: `repay:${id}`"),
+            "has another form",
+        ),
+        (
+            moved.replace("/* opened */", "await payOut();"),
+            "2 times instead of 1",
+        ),
+    ] {
+        shop.deploy(&source).expect_code(1).reports(&[cause]);
+    }
+}

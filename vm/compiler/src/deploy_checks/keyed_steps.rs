@@ -1,8 +1,8 @@
-//! Lists the keyed steps of a program, so that a deploy can notice that one has been renamed.
+//! Lists the keyed steps of a program, so that a deploy can notice that one has been renamed, or has another form of key.
 //!
 //! A step counts as keyed unless its options visibly lack a key. Names are followed through constants and helpers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{CallExpression, Expression};
@@ -14,6 +14,7 @@ use crate::syntax::parsed::{File, with_file};
 
 /// The maximum depth of helpers that pass a name to `step`.
 const HELPERS_MAX: usize = 3;
+const KEY_DEPTH_MAX: usize = 8;
 
 #[derive(Default)]
 struct Search {
@@ -28,13 +29,22 @@ struct Search {
 struct Site {
     name: String,
     is_new: bool,
+    key_text: Option<String>,
     /// The offset of its end in the program.
     end: u32,
 }
 
-/// The names under which keyed steps store their results. The value is true if the step has `formerly: null`, which
-/// declares that it continues no other.
-pub type KeyedSteps = BTreeMap<String, bool>;
+/// The keyed steps with one name.
+#[derive(Clone, Debug, Default)]
+pub struct KeyedStep {
+    /// Whether it has `formerly: null`, which declares that it continues no other.
+    pub is_new: bool,
+    /// The literal parts of each key whose source shows them, such as `pay:` for `` `pay:${id}` ``.
+    pub key_texts: BTreeSet<String>,
+}
+
+/// The keyed steps, by the names under which they store their results.
+pub type KeyedSteps = BTreeMap<String, KeyedStep>;
 
 /// Returns the keyed steps of each worker that has some. A step that no worker visibly reaches counts for all.
 #[must_use]
@@ -68,7 +78,9 @@ pub fn keyed_steps(program: &Program) -> BTreeMap<String, KeyedSteps> {
         }
         for (worker, _) in owners {
             let own = steps.entry(worker.name.clone()).or_default();
-            own.insert(site.name.clone(), site.is_new);
+            let step = own.entry(site.name.clone()).or_default();
+            step.is_new = site.is_new;
+            step.key_texts.extend(site.key_text.clone());
         }
     }
     steps
@@ -195,17 +207,51 @@ impl Search {
                 }
                 _ => None,
             });
-        let former = objects
-            .flatten()
-            .find(|it| it.key.is_specific_static_name("formerly"));
-        let former = former.map(|it| &it.value);
+        let option = |name| {
+            let mut properties = objects.clone().flatten();
+            let found = properties.find(|it| it.key.is_specific_static_name(name));
+            found.map(|it| &it.value)
+        };
+        let former = option("formerly");
         let is_new = former.is_some_and(Expression::is_null);
         self.steps.push(Site {
             name: self.text(file, former.filter(|_| !is_new).unwrap_or(name)),
             is_new,
+            key_text: option("key").and_then(|key| self.literal_parts(file, key, 0)),
             end: base + call.span.end,
         });
         Some(())
+    }
+
+    /// Returns the literal text in a key, unless a function or a condition computes it.
+    fn literal_parts<'a>(
+        &self,
+        file: &File<'_, 'a>,
+        key: &'a Expression<'a>,
+        depth: usize,
+    ) -> Option<String> {
+        // A constant can refer to itself.
+        let inner =
+            |part| (depth < KEY_DEPTH_MAX).then(|| self.literal_parts(file, part, depth + 1))?;
+        match value(file, key) {
+            Expression::StringLiteral(it) => Some(it.value.to_string()),
+            Expression::TemplateLiteral(it) => {
+                let mut text = String::new();
+                for (at, quasi) in it.quasis.iter().enumerate() {
+                    text += quasi.value.raw.as_str();
+                    text += &it.expressions.get(at).map_or(Some(String::new()), inner)?;
+                }
+                Some(text)
+            }
+            Expression::BinaryExpression(it) => Some(inner(&it.left)? + &inner(&it.right)?),
+            Expression::Identifier(it) => Some(
+                self.constants
+                    .get(it.name.as_str())
+                    .cloned()
+                    .unwrap_or_default(),
+            ),
+            other => other.is_member_expression().then(String::new),
+        }
     }
 
     /// Returns the value of a name, or else what stays the same while its value does.
@@ -253,7 +299,27 @@ export const Payer = actor(class {
             names,
             ["constant", "helper", "method", "new", "template ${…}"]
         );
-        assert!(steps["new"] && !steps["helper"]);
+        assert!(steps["new"].is_new && !steps["helper"].is_new);
+    }
+
+    #[test]
+    fn the_literal_parts_of_a_key_do_not_depend_on_its_spelling() {
+        let source = "import { actor, step } from 'troupe';
+const f = () => 1, PREFIX = 'pay:';
+export const Payer = actor(class {
+  async pay(order) {
+    await step('same', f, { key: `pay:${order.id}` });
+    await step('same', f, { key: PREFIX + order.id });
+    await step('same', f, { key: `${PREFIX}${order}` });
+    await step('same', f, { key: f(order) });
+    await step('bare', f, { key: order.id });
+  }
+});";
+        let files = BTreeMap::from([("a.js".to_owned(), source.to_owned())]);
+        let compiled = crate::compile_files("a.js", &files, &vm::BuildLimits::default());
+        let steps = &keyed_steps(&compiled.unwrap().program)["Payer"];
+        assert_eq!(Vec::from_iter(&steps["same"].key_texts), ["pay:"]);
+        assert_eq!(Vec::from_iter(&steps["bare"].key_texts), [""]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ mod upgrades;
 
 pub use call_sites::{CallSite, CallSites, call_sites};
 pub use inputs::{InputChange, input_change};
-pub use keyed_steps::{KeyedSteps, keyed_steps};
+pub use keyed_steps::{KeyedStep, KeyedSteps, keyed_steps};
 pub use outline::{Outline, Unit};
 pub use replacements::Replacement;
 pub use upgrades::upgrade_calls;

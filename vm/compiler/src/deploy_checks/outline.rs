@@ -32,11 +32,28 @@ pub struct Unit {
     pub(super) reads: BTreeMap<String, Uses>,
     /// The objects whose methods it calls, which are no stored records.
     pub(super) receivers: BTreeSet<String>,
+    /// The properties that it reads with another as their fallback, as in `order.commission ?? order.fee`.
+    fallbacks: BTreeSet<[String; 2]>,
+    /// The strings of its object literals and enums, by their keys.
+    members: BTreeMap<String, String>,
+    /// The top-level constants in which it seeks values.
+    constants: BTreeSet<(String, Sought)>,
     declaration: String,
     range: Range<u32>,
     source: String,
     /// The top-level names that it mentions.
     references: BTreeSet<String>,
+}
+
+/// The part of a constant with which code compares a value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Sought {
+    /// As in `status === PAID` and `FINAL.includes(status)`.
+    Texts,
+    /// As in `status === Status.Paid`.
+    Member(String),
+    /// As in `REBATES[tier]`.
+    Keys,
 }
 
 /// The units of a program, by names such as `post` and `Calendar.remind`.
@@ -58,6 +75,7 @@ fn place_of(file: &File<'_, '_>, node: NodeId) -> Option<(String, String, Span)>
                 it.id.as_ref().map(|it| it.name.as_str())
             }
             AstKind::Class(it) if it.is_declaration() => it.id.as_ref().map(|it| it.name.as_str()),
+            AstKind::TSEnumDeclaration(it) => Some(it.id.name.as_str()),
             AstKind::ExportDefaultDeclaration(_) => Some("default"),
             AstKind::MethodDefinition(it) => {
                 member = it.key.name().map(|name| (name, it.span));
@@ -74,7 +92,78 @@ fn place_of(file: &File<'_, '_>, node: NodeId) -> Option<(String, String, Span)>
     })
 }
 
+/// Returns the name of the property that an expression reads last.
+fn last_property(expression: &Expression<'_>) -> Option<String> {
+    match expression.get_inner_expression() {
+        Expression::LogicalExpression(it) => last_property(&it.right),
+        other => Some(other.get_member_expr()?.static_property_name()?.to_string()),
+    }
+}
+
 impl Unit {
+    fn seek_in(&mut self, constant: &Expression<'_>, sought: Sought) {
+        match constant.get_inner_expression() {
+            Expression::Identifier(it) => _ = self.constants.insert((it.name.to_string(), sought)),
+            Expression::StaticMemberExpression(it) if sought == Sought::Texts => {
+                self.seek_in(&it.object, Sought::Member(it.property.name.to_string()));
+            }
+            _ => {}
+        }
+    }
+
+    /// Records what a node compares values with, other than string literals, and what it falls back on.
+    fn add_comparison(&mut self, kind: AstKind<'_>, offset: u32) {
+        match kind {
+            AstKind::BinaryExpression(it) if it.operator.is_equality() => {
+                self.seek_in(&it.left, Sought::Texts);
+                self.seek_in(&it.right, Sought::Texts);
+            }
+            AstKind::SwitchCase(it) if let Some(test) = &it.test => {
+                self.seek_in(test, Sought::Texts);
+            }
+            AstKind::ComputedMemberExpression(it) => self.seek_in(&it.object, Sought::Keys),
+            AstKind::StaticMemberExpression(it)
+                if matches!(it.property.name.as_str(), "includes" | "has" | "get") =>
+            {
+                self.seek_in(&it.object, Sought::Texts);
+                if let Expression::ArrayExpression(list) = it.object.get_inner_expression() {
+                    let items = list.elements.iter().filter_map(|it| it.as_expression());
+                    let texts = items.filter_map(literal_text);
+                    self.choices.extend(texts.map(|it| (it.to_owned(), offset)));
+                }
+            }
+            AstKind::ObjectProperty(it)
+                if let Some((key, text)) = it.key.static_name().zip(literal_text(&it.value)) =>
+            {
+                self.members.insert(key.into(), text.to_owned());
+            }
+            AstKind::TSEnumMember(it)
+                if let Some(text) = it.initializer.as_ref().and_then(literal_text) =>
+            {
+                let key = it.id.static_name().to_string();
+                self.members.insert(key, text.to_owned());
+            }
+            AstKind::LogicalExpression(it) if !it.operator.is_and() => {
+                let names = last_property(&it.left).zip(last_property(&it.right));
+                self.fallbacks.extend(names.map(<[String; 2]>::from));
+            }
+            _ => {}
+        }
+    }
+
+    /// Makes choices of the parts of a constant with which other code compares values.
+    fn add_choices(&mut self, sought: &Sought) {
+        let texts = match sought {
+            Sought::Texts => Vec::from_iter(&self.texts),
+            Sought::Member(key) => Vec::from_iter(self.members.get(key)),
+            // The outermost literal comes first.
+            Sought::Keys => Vec::from_iter(self.literals.first().into_iter().flatten()),
+        };
+        for text in texts {
+            self.choices.entry(text.clone()).or_insert(self.range.start);
+        }
+    }
+
     fn add_member(
         &mut self,
         file: &File<'_, '_>,
@@ -108,6 +197,7 @@ impl Unit {
     fn add(&mut self, file: &File<'_, '_>, node: NodeId, base: u32) {
         let nodes = file.semantic.nodes();
         let offset = base + nodes.kind(node).span().start;
+        self.add_comparison(nodes.kind(node), offset);
         match (nodes.kind(node), nodes.parent_kind(node)) {
             (AstKind::StaticMemberExpression(it), _) => {
                 self.add_member(file, node, &it.object, (it.property.name.as_str(), offset));
@@ -166,6 +256,12 @@ impl Outline {
         for (source, base) in files.filter(|(source, _)| source.is_own()) {
             with_file(source, |file| outline.read(file, base));
         }
+        let constants = outline.units.values().flat_map(|it| &it.constants);
+        for (name, sought) in BTreeSet::from_iter(constants.cloned()) {
+            if let Some(constant) = outline.units.get_mut(&name).filter(|it| !it.is_function) {
+                constant.add_choices(&sought);
+            }
+        }
         let declarations = Vec::from_iter(program.workers().filter_map(|worker| {
             let (_, unit) = outline.unit_at(worker.span.start)?;
             Some((worker.name.as_str(), unit.declaration.clone()))
@@ -216,6 +312,14 @@ impl Outline {
     pub fn writes(&self, name: &str) -> bool {
         let mut literals = self.units.values().flat_map(|unit| &unit.literals);
         literals.any(|keys| keys.contains(name))
+    }
+
+    /// Returns whether a property that this program already reads takes the place of `gone` in the `new` one. It does if
+    /// `gone` was its fallback, or if only the new program writes it.
+    #[must_use]
+    pub fn is_successor(&self, new: &Outline, name: &str, gone: &str) -> bool {
+        let mut fallbacks = self.units.values().flat_map(|unit| &unit.fallbacks);
+        fallbacks.any(|names| *names == [name, gone]) || new.writes(name) && !self.writes(name)
     }
 
     /// Returns whether the unit at an offset reads a property in the `new` program wherever it does in this one.

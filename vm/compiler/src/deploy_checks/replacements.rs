@@ -49,14 +49,7 @@ impl Outline {
                 .reads
                 .iter()
                 .filter(|(it, _)| is_same(it) && !after.receivers.contains(*it));
-            // A name that was already a fallback counts once the program writes it.
-            let is_added =
-                |name: &str| !before.reads(name) || new.writes(name) && !self.writes(name);
-            let added = Vec::from_iter(
-                objects
-                    .flat_map(|(_, names)| names)
-                    .filter(|(name, _)| is_added(name)),
-            );
+            let used = Vec::from_iter(objects.flat_map(|(_, names)| names));
             let is_gone = |name: &&String| {
                 !before.receivers.contains(object)
                     && !after.reads(name)
@@ -64,9 +57,10 @@ impl Outline {
             };
             for gone in names.keys().filter(is_gone) {
                 let is_unread = !new.units.values().any(|it| it.reads(gone));
-                let pairs = added
-                    .iter()
-                    .filter(|(added, _)| is_unread || new.writes(added));
+                let pairs = used.iter().filter(|(added, _)| {
+                    (!before.reads(added) || self.is_successor(new, added, gone))
+                        && (is_unread || new.writes(added))
+                });
                 found.extend(pairs.map(|(added, offset)| Replacement {
                     unit: unit.to_owned(),
                     gone: gone.clone(),
@@ -126,6 +120,30 @@ export const Order = workflow(() => remote(Till, 1).add({ cents: 1, rebate: 0, s
         let workers = |unit: &str| Vec::from_iter(&shop.units[unit].workers);
         assert_eq!(workers("net"), ["Till"]);
         assert_eq!(workers("Order"), ["Order"]);
+    }
+
+    #[test]
+    fn a_choice_in_a_constant_or_a_table_can_be_replaced_too() {
+        for (constant, test, expected) in [
+            ("const PAID = 'paid';", "status === PAID", "PAID"),
+            ("const Is = { Paid: 'paid' };", "status !== Is.Paid", "Is"),
+            ("const FINAL = ['paid'];", "FINAL.includes(status)", "FINAL"),
+            ("const FEES = { paid: 1 };", "FEES[status]", "FEES"),
+            ("", "['paid', 'void'].includes(status)", "Bill.check"),
+            (
+                "const Is = { Open: 'open', note: 'paid' };",
+                "status === Is.Open",
+                "",
+            ),
+        ] {
+            let source = format!(
+                "import {{ actor }} from 'troupe'; {constant}
+                export const Bill = actor(class {{ check(status) {{ return {test}; }} }});"
+            );
+            let found = outline(&source).replacements(&outline(&source.replace("paid", "settled")));
+            let units = String::from_iter(found.iter().map(|it| it.unit.as_str()));
+            assert_eq!(units, expected, "{test}");
+        }
     }
 
     #[test]

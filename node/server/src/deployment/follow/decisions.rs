@@ -34,7 +34,7 @@ impl StepCache {
     }
 }
 
-/// Finds the keyed steps that may have been renamed, which would forget their results.
+/// Finds the keyed steps that may have been renamed or given other keys, which would forget their results.
 fn renamed_steps(follower: &Follower, before: &KeyedSteps, after: &KeyedSteps) -> Vec<String> {
     let present = follower.present_name();
     let worker = present.as_deref().unwrap_or(follower.name.name());
@@ -44,7 +44,7 @@ fn renamed_steps(follower: &Follower, before: &KeyedSteps, after: &KeyedSteps) -
         .collect();
     let added = after
         .iter()
-        .filter(|(name, is_new)| !**is_new && !before.contains_key(*name));
+        .filter(|(name, step)| !step.is_new && !before.contains_key(*name));
     let describe = |name: &String| {
         let former = gone.first()?;
         Some(format!(
@@ -52,7 +52,17 @@ fn renamed_steps(follower: &Follower, before: &KeyedSteps, after: &KeyedSteps) -
              `formerly: \"{former}\"`, and otherwise `formerly: null`"
         ))
     };
-    added.filter_map(|(name, _)| describe(name)).collect()
+    let rekeyed = after.iter().filter_map(|(name, step)| {
+        let [old, new] = [&before.get(name)?.key_texts, &step.key_texts];
+        (!old.is_subset(new) && !new.is_subset(old)).then(|| {
+            format!(
+                "in {worker}, the key of the step \"{name}\" has another form, so it would run again for what it has done; keep \
+                 the key, or if that is intended, give the step another name and `formerly: null`"
+            )
+        })
+    });
+    let renamed = added.filter_map(|(name, _)| describe(name));
+    renamed.chain(rekeyed).collect()
 }
 
 /// Finds the calls of `upgrade()` at which a run could not move.

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::ProgramId;
+use cluster::command::CheckedRun;
+use cluster::{ProgramId, Rejection, codes};
 use futures::future::try_join_all;
 use sandbox::rehearsal::{
     Change, Progress, Rehearsal, Report, Sample, SampleRequest, SampledInstance, retired_choices,
@@ -20,6 +21,7 @@ use super::Moves;
 use crate::deployment::Deployment;
 use crate::deployment::migrate::MigrationOptions;
 use crate::gateway::GatewayError;
+use crate::gateway::queries::migration_check::{CheckMigration, MigrationTarget};
 use crate::gateway::queries::rehearsal::TakeSample;
 
 /// The time after which no further turn begins. The rest of five seconds is for the last one and the report. An unoptimized
@@ -105,6 +107,21 @@ fn replaced_programs(change: &Change) -> Vec<[Arc<Program>; 2]> {
     Vec::from_iter(pairs.map(|pair| pair.map(|id| Arc::clone(&change.programs[&id]))))
 }
 
+/// Returns the sampled runs that have a plan, each with that plan.
+fn migration_checks(change: &Change, sample: &Sample) -> Vec<(Address, MigrationTarget)> {
+    let checks = sample.instances.iter().filter_map(|instance| {
+        let view = &instance.view;
+        let plan = change.plans.get(&(view.worker.clone(), view.program))?;
+        let program = change.programs.get(&ProgramId(plan.to().0))?;
+        let by = MigrationTarget {
+            program: program.cached_encoding(),
+            plans: vec![(view.program, plan.encode().into())],
+        };
+        Some((view.address.clone(), by))
+    });
+    checks.collect()
+}
+
 /// Runs work on a blocking thread, and aborts it at the deadline.
 async fn until<T: Send + 'static>(
     deadline: Instant,
@@ -123,8 +140,29 @@ async fn until<T: Send + 'static>(
     result.map_err(|error| Failure::Own(error.to_string()))
 }
 
+async fn sample_request(
+    namespace: &Namespace,
+    change: &Change,
+    deadline: Instant,
+    abort: &Abort,
+) -> Result<SampleRequest, Failure> {
+    let pairs = replaced_programs(change);
+    let choices = until(deadline, abort, move || {
+        let all = pairs
+            .iter()
+            .flat_map(|[old, new]| retired_choices(old, new));
+        Ok(all.collect())
+    });
+    Ok(SampleRequest {
+        namespace: namespace.clone(),
+        changed: change.activated.keys().cloned().collect(),
+        choices: choices.await?,
+        instances: Vec::new(),
+    })
+}
+
 impl Deployment {
-    /// Runs the moves on copies of the instances. If the deploy `migrates`, the migration checks the waiting runs instead.
+    /// Runs the moves on copies of the instances. `migration` has the options with which the deploy also moves waiting runs.
     ///
     /// # Errors
     /// If a shard has no leader in time.
@@ -132,9 +170,9 @@ impl Deployment {
         &self,
         namespace: &Namespace,
         moves: &Moves,
-        migrates: bool,
+        migration: Option<&MigrationOptions>,
     ) -> Result<Rehearsed, GatewayError> {
-        match Box::pin(self.try_rehearsal(namespace, moves, migrates)).await {
+        match Box::pin(self.try_rehearsal(namespace, moves, migration)).await {
             Ok(report) => Ok(report.into()),
             Err(Failure::Cluster(error)) => Err(error),
             Err(Failure::Own(reason)) => {
@@ -148,48 +186,65 @@ impl Deployment {
         }
     }
 
+    /// Rehearses a migration to the deployed program.
+    ///
+    /// # Errors
+    /// If a moved run would misread its values, or a shard has no leader in time.
+    pub(crate) async fn rehearse_migration(
+        &self,
+        namespace: &Namespace,
+        moves: &Moves,
+        options: &MigrationOptions,
+    ) -> Result<(), GatewayError> {
+        let Rehearsed { findings, .. } = self.rehearse(namespace, moves, Some(options)).await?;
+        if findings.is_empty() {
+            return Ok(());
+        }
+        let lines = findings.join("\n  ");
+        let message =
+            format!("no run was moved, because the migration has failed its rehearsal:\n  {lines}");
+        Err(GatewayError::Refused(Rejection::new(
+            codes::UNDECIDED,
+            message,
+        )))
+    }
+
     async fn try_rehearsal(
         &self,
         namespace: &Namespace,
         moves: &Moves,
-        migrates: bool,
+        migration: Option<&MigrationOptions>,
     ) -> Result<Report, Failure> {
         let (deadline, abort) = (Instant::now() + TIME_MAX, Abort(Arc::default()));
-        let Some(mut change) = self.change_of(namespace, moves).await? else {
+        let Some(mut change) = self
+            .change_of(namespace, moves, migration.is_some())
+            .await?
+        else {
             return Ok(Report::default());
         };
-        let pairs = replaced_programs(&change);
-        let choices = until(deadline, &abort, move || {
-            let all = pairs
-                .iter()
-                .flat_map(|[old, new]| retired_choices(old, new));
-            Ok(all.collect())
-        });
-        let request = SampleRequest {
-            namespace: namespace.clone(),
-            changed: change.activated.keys().cloned().collect(),
-            choices: choices.await?,
-            instances: Vec::new(),
-        };
-        let reads = self
-            .gateway
-            .shards()
-            .into_iter()
-            .map(|shard| self.gateway.read(shard, TakeSample(request.clone())));
+        let request = sample_request(namespace, &change, deadline, &abort).await?;
+        let shards = self.gateway.shards().into_iter();
+        let reads = shards.map(|shard| self.gateway.read(shard, TakeSample(request.clone())));
         let mut sample = Sample::merge(try_join_all(reads).await?);
-        let workflows = moves
-            .0
-            .iter()
-            .filter(|it| migrates && !it.follower.is_actor());
-        let migrated = BTreeSet::from_iter(workflows.map(|it| it.follower.name.name().to_owned()));
-        sample
-            .instances
-            .retain(|it| !migrated.contains(&it.view.worker));
+        let followers = moves.0.iter().map(|it| &it.follower);
+        let migrated = followers.filter(|it| migration.is_some() && !it.is_actor());
+        let migrated = BTreeSet::from_iter(migrated.map(|it| it.name.name()));
+        // With that flag, the operator declares that the new code handles the values of those runs.
+        if migration.is_some_and(|it| it.accepted.shape) {
+            let instances = &mut sample.instances;
+            instances.retain(|it| !migrated.contains(it.view.worker.as_str()));
+        }
         if sample.is_empty() {
             return Ok(Report::default());
         }
-        self.complete_change(&mut change, namespace, moves, &sample)
+        let defaults = MigrationOptions::default();
+        let options = migration.unwrap_or(&defaults);
+        self.complete_change(&mut change, namespace, moves, &sample, options)
             .await?;
+        let checks = migration_checks(&change, &sample);
+        if migration.is_some() {
+            change.verdicts = Some(self.verdicts(&checks, deadline).await?);
+        }
         let settings = self.sandbox_settings();
         let is_aborted = Arc::clone(&abort.0);
         let mut rehearsal = until(deadline, &abort, move || {
@@ -198,24 +253,50 @@ impl Deployment {
         .await?;
         let mut called = Vec::new();
         loop {
+            let added = std::mem::take(&mut called);
             let play = move || {
-                for (instance, program) in called {
+                for (instance, program) in added {
                     rehearsal.add(&instance, program)?;
                 }
                 Ok((rehearsal.play()?, rehearsal))
             };
-            let (progress, continued) = until(deadline, &abort, play).await?;
-            let Progress::Needs(addresses) = progress else {
-                return until(deadline, &abort, || Ok(continued.finish())).await;
-            };
-            let wanted = addresses
-                .into_iter()
-                .filter(|it| !migrated.contains(it.name()));
-            (rehearsal, called) = (
-                continued,
-                self.copy_instances(&request, wanted.collect()).await?,
-            );
+            let progress;
+            (progress, rehearsal) = until(deadline, &abort, play).await?;
+            match progress {
+                Progress::Needs(mut addresses) => {
+                    // A run outside the sample has no verdict, so its copy would stay although the deploy moves it.
+                    addresses.retain(|it| !migrated.contains(it.name()));
+                    called = self.copy_instances(&request, addresses).await?;
+                }
+                Progress::NeedsVerdicts => {
+                    rehearsal.set_verdicts(self.verdicts(&checks, deadline).await?);
+                }
+                Progress::Done => return until(deadline, &abort, || Ok(rehearsal.finish())).await,
+            }
         }
+    }
+
+    /// Checks runs against their histories, which their copies lack. It leaves half of the remaining time to the scenes.
+    async fn verdicts(
+        &self,
+        checks: &[(Address, MigrationTarget)],
+        deadline: Instant,
+    ) -> Result<Vec<CheckedRun>, GatewayError> {
+        let end = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+        let mut verdicts = Vec::new();
+        for (address, by) in checks.iter().take_while(|_| Instant::now() < end) {
+            let query = CheckMigration {
+                name: address.without_key(),
+                after: None,
+                only: Some(address.clone()),
+                by: by.clone(),
+                is_busy: false,
+            };
+            let page = self.gateway.read(self.gateway.shard_of(address)?, query);
+            let runs = page.await?.instances.into_iter().map(|it| it.run);
+            verdicts.extend(runs.filter(|run| !run.verdict.is_empty()));
+        }
+        Ok(verdicts)
     }
 
     fn sandbox_settings(&self) -> Settings {
@@ -249,17 +330,24 @@ impl Deployment {
         Ok(copies)
     }
 
-    /// Returns the names that a deploy changes with their programs, or `None` if it replaces none.
+    /// Returns the names that a deploy changes with their programs, or `None` if it replaces none. If it `migrates`, that
+    /// includes the workflows whose program is already deployed.
     async fn change_of(
         &self,
         namespace: &Namespace,
         moves: &Moves,
+        migrates: bool,
     ) -> Result<Option<Change>, GatewayError> {
         let mut change = Change::default();
         let deployed = std::collections::BTreeMap::from_iter(self.gateway.names(namespace));
         for follower in moves.0.iter().map(|it| &it.follower) {
             let (name, new) = (follower.name.name(), follower.program_id());
-            if follower.activations.contains_key(name) && deployed.get(name) != Some(&new) {
+            let is_changed = if deployed.get(name) == Some(&new) {
+                migrates && !follower.is_actor()
+            } else {
+                follower.activations.contains_key(name)
+            };
+            if is_changed {
                 change.activated.insert(name.to_owned(), new);
                 change.programs.insert(new, Arc::clone(&follower.program));
                 if let Some(old) = deployed.get(name) {
@@ -290,6 +378,7 @@ impl Deployment {
         namespace: &Namespace,
         moves: &Moves,
         sample: &Sample,
+        options: &MigrationOptions,
     ) -> Result<(), GatewayError> {
         for instance in &sample.instances {
             self.add_program(change, instance.view.program, &instance.view.address)
@@ -315,9 +404,7 @@ impl Deployment {
                 let runs = sample.instances.iter().filter(|it| it.view.worker == name);
                 for id in BTreeSet::from_iter(runs.map(|it| it.view.program)) {
                     if let Some(old) = self.predecessor(follower, id).await?
-                        && let Ok(path) = self
-                            .plan_path(follower, &old, &MigrationOptions::default())
-                            .await
+                        && let Ok(path) = self.plan_path(follower, &old, options).await
                     {
                         change.plans.insert((name.to_owned(), id), path.plan);
                         if each.is_loop

@@ -21,10 +21,11 @@ fn judge_findings(
     deploy: &mut Deploy,
     findings: Vec<String>,
     is_strict: bool,
+    is_return: bool,
 ) -> Result<Vec<String>, GatewayError> {
     let lines = findings.join("\n  ");
     // Earlier code cannot be edited to accept both forms, and an operator who returns to it is in a hurry.
-    if !findings.is_empty() && deploy.programs.iter().any(|it| it.is_return) {
+    if !findings.is_empty() && is_return {
         let warning = format!("the earlier code misreads values of the later release:\n  {lines}");
         deploy.warnings.push(warning);
         return Ok(Vec::new());
@@ -110,6 +111,12 @@ impl Deployment {
         Ok(problems)
     }
 
+    /// Returns whether a change brings no new code, as in a rollback or after `git revert`.
+    fn only_returns(&self, deploy: &Deploy) -> bool {
+        let mut programs = deploy.programs.iter();
+        programs.all(|it| it.is_return || self.is_deployed(&deploy.namespace, it))
+    }
+
     /// Adds warnings and the preview to a change, or refuses it with all missing decisions. A rollback has no `scripts`,
     /// and is never refused.
     pub(super) async fn check_change(
@@ -162,9 +169,11 @@ impl Deployment {
             return Err(refusal(&problems));
         }
         if problems.is_empty() && !options.restart {
-            let rehearsed = Box::pin(self.rehearse(namespace, moves, migrates)).await?;
+            let migration = migrates.then_some(&options);
+            let rehearsed = Box::pin(self.rehearse(namespace, moves, migration)).await?;
+            let is_return = self.only_returns(deploy);
             deploy.notes.extend(rehearsed.gaps);
-            problems = judge_findings(deploy, rehearsed.findings, is_strict)?;
+            problems = judge_findings(deploy, rehearsed.findings, is_strict, is_return)?;
         }
         if !problems.is_empty() {
             let lines = problems.join("\n  ");

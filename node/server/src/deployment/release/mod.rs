@@ -77,7 +77,7 @@ pub struct Deploy {
     kind: RolloutKind,
     migrate: Option<MigrateRequest>,
     removed: Vec<String>,
-    /// The instances that stay on reverted code without an attempt to move them: undeployed actors, and loops whose input
+    /// The instances that stay on reverted code without an attempt to move them: undeployed workers, and loops whose input
     /// the earlier code cannot read.
     left_behind: Vec<api::StrandedView>,
     origins: Vec<(String, Option<WorkerOrigin>)>,
@@ -253,10 +253,9 @@ impl Deployment {
         let names = deploy.names();
         deploy.replaced = self.replaced(namespace, &names, &deploy.programs).await;
         if deploy.kind == RolloutKind::Deploy {
-            try_join_all(deploy.programs.iter().map(|each| {
-                self.install(each.program.encode().into(), each.program.is_standard())
-            }))
-            .await?;
+            let programs = deploy.programs.iter();
+            try_join_all(programs.map(|each| self.install_unless_deployed(namespace, each)))
+                .await?;
         }
         Box::pin(self.offer_moves(&moves)).await?;
         self.commit(&mut deploy, id, request.client.as_deref())

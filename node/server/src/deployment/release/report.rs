@@ -156,36 +156,40 @@ impl Deploy {
 }
 
 impl Deployment {
-    /// Finds the removed actors that have instances, which still accept messages.
-    async fn undeployed_actors(&self, deploy: &Deploy) -> Vec<StrandedView> {
-        let mut actors = Vec::new();
+    /// Finds the removed workers that have instances, which keep their code.
+    async fn undeployed_instances(&self, deploy: &Deploy) -> Vec<StrandedView> {
+        let mut stranded = Vec::new();
         for name in &deploy.removed {
             let Ok(address) = Address::bare(deploy.namespace.clone(), name.as_str()) else {
                 continue;
             };
             let counted = self.count(&address, Instant::now() + COUNT_WITHIN).await;
-            let mut instances = 0;
-            for (id, count) in counted.by_program {
-                let program = self.program_by(&deploy.namespace, name, id).await;
-                if program.is_none_or(|it| defines_actor(&it, name)) {
-                    instances += count;
-                }
-            }
-            if instances > 0 {
-                actors.push(StrandedView {
-                    name: name.clone(),
-                    instances,
-                    examples: Vec::new(),
-                    why: format!(
-                        "the restored release lacks this actor, whose instances still accept messages; they keep their \
-                         data, and continue with it if you deploy the actor again; `troupe kill --all {quoted_name}` \
-                         ends them, and discards their state",
-                        quoted_name = shell_word(name)
-                    ),
-                });
-            }
+            let Some(id) = counted.by_program.keys().next() else {
+                continue;
+            };
+            let program = self.program_by(&deploy.namespace, name, *id).await;
+            let quoted_name = shell_word(name);
+            let why = if program.is_none_or(|it| defines_actor(&it, name)) {
+                format!(
+                    "the restored release lacks this actor, whose instances still accept messages; they keep their \
+                     data, and continue with it if you deploy the actor again; `troupe kill --all {quoted_name}` \
+                     ends them, and discards their state"
+                )
+            } else {
+                format!(
+                    "the restored release lacks this worker, whose runs continue; `troupe cancel --all {quoted_name}` \
+                     ends them"
+                )
+            };
+            stranded.push(StrandedView {
+                name: name.clone(),
+                instances: counted.by_program.values().sum(),
+                examples: Vec::new(),
+                why,
+            });
         }
-        actors
+        stranded.retain(|it| it.instances > 0);
+        stranded
     }
 
     /// Adds the notes about removed workers, and the warnings about instances that keep other code.
@@ -197,8 +201,8 @@ impl Deployment {
             deploy.notes.push(format!(
                 "the rollback undeploys {names}, which release {number} does not have"
             ));
-            let actors = self.undeployed_actors(deploy).await;
-            deploy.left_behind.extend(actors);
+            let stranded = self.undeployed_instances(deploy).await;
+            deploy.left_behind.extend(stranded);
         }
         let removals = self.removal_notes(&deploy.namespace, &deploy.removed).await;
         deploy.notes.extend(removals);

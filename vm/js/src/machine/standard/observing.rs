@@ -58,6 +58,13 @@ impl<'p> Machine<'p> {
         }
     }
 
+    #[cold]
+    pub(crate) fn observe_hidden_nan(&self) {
+        if let Some(observer) = &self.code.links.observer {
+            observer.lock().has_hidden_nan = true;
+        }
+    }
+
     pub(super) fn observe_uncaught(&self, thrown: &Value<'p>, error: &ScriptError) {
         if let Some(observer) = &self.code.links.observer
             && self.is_engine_error(thrown)

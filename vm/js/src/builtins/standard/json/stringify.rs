@@ -239,6 +239,9 @@ impl<'p> Writer<'p> {
 
     /// Writes a scalar, or opens a container.
     fn begin(&mut self, machine: &mut Machine<'p>, value: Value<'p>) -> Result<(), Trap> {
+        if matches!(value, Value::Number(number) if number.get().is_nan()) {
+            machine.observe_hidden_nan();
+        }
         match value {
             Value::Text(text) => self.quote(machine, text),
             Value::Number(number) if number.get().is_finite() => {
