@@ -191,10 +191,10 @@ mod tests {
         let texts = [
             (
                 "a.ts",
-                "import { n } from './n.js'; export const A = act((_, { complete }) => complete(() => n));",
+                "import { n } from './n.js'; export const A = act(noop(), { idle: n });",
             ),
             ("b.ts", "export const B = act(noop());"),
-            ("n.ts", "export const n = 1;"),
+            ("n.ts", "export const n = '1h';"),
         ];
         let files = FileSet {
             texts: texts.map(|(path, text)| (path.into(), text.into())).into(),
