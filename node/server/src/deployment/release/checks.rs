@@ -111,10 +111,11 @@ impl Deployment {
         Ok(problems)
     }
 
-    /// Returns whether a change brings no new code, as in a rollback or after `git revert`.
+    /// Returns whether a change only returns to earlier code, as in a rollback or after `git revert`.
     fn only_returns(&self, deploy: &Deploy) -> bool {
         let mut programs = deploy.programs.iter();
-        programs.all(|it| it.is_return || self.is_deployed(&deploy.namespace, it))
+        programs.clone().any(|it| it.is_return)
+            && programs.all(|it| it.is_return || self.is_deployed(&deploy.namespace, it))
     }
 
     /// Adds warnings and the preview to a change, or refuses it with all missing decisions. A rollback has no `scripts`,
