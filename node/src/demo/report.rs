@@ -21,7 +21,8 @@ pub(super) struct TrafficStats {
 }
 
 pub(super) fn heading(text: &str) {
-    line(&format!("\n{text}"));
+    line("");
+    line(text);
 }
 
 /// Prints a completed step and its duration.
@@ -89,8 +90,8 @@ pub(super) fn end(passed: bool, took: Duration) {
     } else {
         "Some checks failed."
     };
-    line(&format!(
-        "\n{verdict} Total time: {:.1} s.",
+    heading(&format!(
+        "{verdict} Total time: {:.1} s.",
         took.as_secs_f64()
     ));
 }
