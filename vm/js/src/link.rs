@@ -1,6 +1,6 @@
 //! Links verified code against this binary's built-ins, so that a missing built-in is an error at load time.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::builtins::{REMOVE_PROTOTYPE, math, standard};
 use crate::bytecode::Code;
@@ -45,8 +45,8 @@ impl Code {
         (0..keys.len()).all(differs) && keys.iter().all(is_name)
     }
 
-    /// Resolves built-in names and translates all functions to register instructions. Call this after verification and
-    /// before running the code. Fails with the name of any built-in that this binary does not have.
+    /// Resolves built-in names. Call this after verification and before running the code. Fails
+    /// with the name of any built-in that this binary does not have.
     pub fn link(&mut self) -> Result<(), String> {
         let natives = self
             .natives
@@ -76,12 +76,7 @@ impl Code {
         }
         let length = self.keys.iter().position(|key| *key == *"length");
         self.links.length = length.map(|at| at as u32);
-        let ops = (0..self.functions.len() as u32).map(|index| {
-            let heights = verify::heights(self, index);
-            let heights = heights.expect("linked code is verified");
-            ops::translate(self, FunctionIndex(index), &heights, Marks::default())
-        });
-        self.links.ops = ops.collect();
+        self.links.ops = vec![OnceLock::new(); self.functions.len()];
         self.links.lines.take();
         Ok(())
     }
@@ -106,7 +101,7 @@ impl Code {
             {
                 let statements = &details.statements;
                 let ops = ops::translate(self, index, &heights, Marks { statements, reads });
-                self.links.ops[at] = ops;
+                self.links.ops[at] = Box::new(ops).into();
             }
         }
     }

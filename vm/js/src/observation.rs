@@ -46,15 +46,32 @@ pub struct Read {
     pub shape: Shape,
     /// The type of the value, or `None` if the object lacks the property.
     pub found: Option<Kind>,
+    /// Whether the same turn has created the object, as it does with the arguments of a call.
+    pub is_fresh: bool,
 }
 
-type LastRead = (Option<Text>, Vec<Text>, Option<Kind>);
+/// A search for a key in a stored `Map`, `Set` or dictionary. Keys are JSON.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Lookup {
+    /// The first key of the collection, which identifies it in any heap.
+    pub collection: String,
+    /// The key that is sought.
+    pub key: String,
+    /// Whether the collection has it.
+    pub is_found: bool,
+    /// Its place in the sources.
+    pub offset: u32,
+}
+
+type LastRead = (Option<Text>, Vec<Text>, Option<Kind>, bool);
 
 /// The reads, functions and bugs that some code has shown.
 #[derive(Debug, Default)]
 pub struct Observations {
     /// Its reads.
     pub reads: BTreeSet<Read>,
+    /// Its lookups.
+    pub lookups: BTreeSet<Lookup>,
     /// The start of each function that has run.
     pub functions: BTreeSet<u32>,
     /// The errors that the engine has thrown, and that the script has not caught.
@@ -103,18 +120,22 @@ impl Observations {
         object: &HeapNode,
         name: Option<&Text>,
         found: Option<Kind>,
+        is_fresh: bool,
     ) {
         let is_repeated = self.last.get(&offset).is_some_and(|last| {
-            (last.0.as_ref(), last.2) == (name, found) && keys_of(object).eq(&last.1)
+            (last.0.as_ref(), last.2, last.3) == (name, found, is_fresh)
+                && keys_of(object).eq(&last.1)
         });
         if !is_repeated && let Some(shape) = shape_of(object) {
             let keys = keys_of(object).cloned().collect();
-            self.last.insert(offset, (name.cloned(), keys, found));
+            self.last
+                .insert(offset, (name.cloned(), keys, found, is_fresh));
             self.reads.insert(Read {
                 offset,
                 name: name.map(Text::to_string_lossy),
                 shape,
                 found,
+                is_fresh,
             });
         }
     }

@@ -86,7 +86,7 @@ impl Parameter {
     }
 
     /// Returns `{` for a pattern, and `.` for a rest parameter.
-    fn form(&self) -> Option<char> {
+    pub(super) fn form(&self) -> Option<char> {
         self.name.chars().next().filter(|first| !is_letter(*first))
     }
 

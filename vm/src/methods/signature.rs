@@ -70,6 +70,11 @@ impl Signature {
         &self.text
     }
 
+    /// Returns whether its only parameter is the pattern of an object.
+    pub fn takes_one_object(&self) -> bool {
+        matches!(&self.parameters[..], [only] if only.form() == Some('{'))
+    }
+
     /// Returns the number of parameters.
     pub fn count(&self) -> usize {
         self.parameters.len()

@@ -131,13 +131,14 @@ fn contents(node: &HeapNode) -> Vec<Slot> {
     values.chain(node.slots.iter()).cloned().collect()
 }
 
-/// Returns whether a run has changed any of the script's own data that a value of the base leads to.
-fn has_changed_data(program: &Program, tasks: &Tasks, value: &Slot) -> bool {
+/// Returns the nodes of the script's own data that a value of the base leads to, and that a run has changed.
+fn changed_data(program: &Program, tasks: &Tasks, value: &Slot) -> Vec<u32> {
     let is_foreign = |slot: &Slot| {
         let node = slot.as_node().and_then(|id| tasks.node(id));
         node.is_some_and(|it| !is_own_data(program, tasks, it))
     };
     let (mut open, mut seen) = (Vec::from_iter(value.reference()), BTreeSet::new());
+    let mut changed = Vec::new();
     while let Some(id) = open.pop() {
         let nodes = tasks
             .base
@@ -154,11 +155,28 @@ fn has_changed_data(program: &Program, tasks: &Tasks, value: &Slot) -> bool {
         let is_changed = |(old, new): (&Slot, &Slot)| old != new && !is_foreign(new);
         let has_changed = before.len() != after.len() || before.iter().zip(&after).any(is_changed);
         if has_changed && !std::ptr::eq(initial, now) {
-            return true;
+            changed.push(id.index());
         }
         open.extend(after.iter().filter_map(Slot::reference));
     }
-    false
+    changed
+}
+
+/// Returns the top-level variables of the script's own files whose data a run has changed, each with those nodes.
+fn changed_variables(program: &Program, tasks: &Tasks) -> Vec<(String, Vec<u32>)> {
+    let code = program.code();
+    let variables = code.standard.iter().flat_map(|it| &it.variables);
+    let changes = variables
+        .zip(&tasks.base.variables)
+        .filter_map(|(variable, slot)| {
+            let (source, _) = code.sources.file(variable.file as usize)?;
+            let nodes = source
+                .is_own()
+                .then(|| changed_data(program, tasks, slot))?;
+            let name = code.keys.get(variable.name as usize)?;
+            (!nodes.is_empty()).then(|| (name.to_string(), nodes))
+        });
+    changes.collect()
 }
 
 impl Worker {
@@ -194,22 +212,22 @@ impl Worker {
 
     /// Returns the names of the top-level variables of the script's own files whose data the run has changed.
     pub fn changed_module_variables(&self, program: &Program) -> Vec<String> {
-        let (code, Some(tasks)) = (program.code(), self.tasks.as_deref()) else {
-            return Vec::new();
+        let tasks = self.tasks.iter();
+        let changes = tasks.flat_map(|tasks| changed_variables(program, tasks));
+        changes.map(|(name, _)| name).collect()
+    }
+
+    /// Gives those variables their initial data.
+    pub fn revert_module_variables(&mut self, program: &Program) {
+        let Some(tasks) = self.tasks.as_deref_mut() else {
+            return;
         };
-        let variables = code
-            .standard
-            .iter()
-            .flat_map(|standard| &standard.variables);
-        let own = variables
-            .zip(&tasks.base.variables)
-            .filter(|(variable, slot)| {
-                let file = code.sources.file(variable.file as usize);
-                !slot.is_empty()
-                    && file.is_some_and(|(source, _)| source.is_own())
-                    && has_changed_data(program, tasks, slot)
-            });
-        own.filter_map(|(variable, _)| Some(code.keys.get(variable.name as usize)?.to_string()))
-            .collect()
+        let changes = changed_variables(program, tasks).into_iter();
+        let reverted = BTreeSet::from_iter(changes.flat_map(|(_, nodes)| nodes));
+        let overlay = tasks.image.overlay().iter();
+        let kept = overlay.filter(|(index, _)| !reverted.contains(index));
+        let kept = kept.map(|(index, node)| (*index, HeapNode::clone(node)));
+        let nodes = tasks.image.nodes().cloned().collect();
+        tasks.image = tasks.image.with_nodes(nodes, kept.collect());
     }
 }

@@ -111,6 +111,8 @@ impl Play {
                 .entry(reader.clone())
                 .or_insert(Bug { error, is_doubtful });
         }
+        let lookups = outcome.lookups.entry(reader.clone()).or_default();
+        lookups.extend(seen.lookups.into_iter().map(|it| (program, it)));
         let reads = outcome.reads.entry(reader).or_default();
         reads.extend(seen.reads.into_iter().map(|it| (program, it)));
     }
@@ -177,12 +179,18 @@ impl Play {
             }
             | Effect::Respond { body, .. } = effect
             {
-                self.add_ruins(reader, Output::Result, &data(body));
+                self.add_result(reader, &data(body));
             }
         }
         if let End::Completed(result) = &ran.end {
-            self.add_ruins(reader, Output::Result, &data(result));
+            self.add_result(reader, &data(result));
         }
+    }
+
+    fn add_result(&mut self, reader: &Reader, value: &Data) {
+        self.add_ruins(reader, Output::Result, value);
+        let replies = self.outcome.replies.entry(reader.instance.clone());
+        replies.or_default().push(parts_of(value));
     }
 
     fn add_output(&mut self, reader: &Reader, output: Output, value: &Data) {
@@ -210,6 +218,20 @@ impl Director {
             play: Mutex::default(),
             old_requests: Mutex::default(),
             is_aborted,
+        })
+    }
+
+    /// Returns a director with the same programs and answers, for other worlds.
+    pub(super) fn duplicate(&self) -> Arc<Director> {
+        Arc::new(Director {
+            observer: Arc::clone(&self.observer),
+            programs: Mutex::new(self.programs.lock().clone()),
+            new_programs: self.new_programs.clone(),
+            answers: self.answers.clone(),
+            choices: self.choices.clone(),
+            play: Mutex::default(),
+            old_requests: Mutex::default(),
+            is_aborted: Arc::clone(&self.is_aborted),
         })
     }
 

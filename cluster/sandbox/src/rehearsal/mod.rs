@@ -5,6 +5,7 @@
 //! `docs/decisions/0155-rehearsals.md` has the reasons.
 
 mod answers;
+mod caches;
 mod destination;
 mod director;
 mod finding;
@@ -168,6 +169,13 @@ impl Rehearsal {
             let mut findings = comparison.findings();
             if findings.is_empty() {
                 findings.extend(comparison.orphan());
+            }
+            if findings.is_empty()
+                && let Some(keeper) = comparison.keeper_of_variables()
+            {
+                let cleared = self.worlds.play_cleared(&self.scripts, &scene)?;
+                let stale = comparison.stale_cache(keeper, &cleared);
+                findings.extend(stale.filter(|_| !self.is_aborted()));
             }
             if findings.is_empty() && comparison.may_be_wrong_mixture() {
                 if self.scripts.change.verdicts.is_none() {

@@ -1,13 +1,29 @@
 //! Finds stored data that still exists after a deploy, but that the new code passes over for an empty replacement.
 
+use std::collections::BTreeSet;
+
+use cluster::ProgramId;
 use cluster::shard::GENERATED_KEY_PREFIX;
-use vm::observation::Read;
+use vm::observation::{Lookup, Read};
 
 use super::finding::Finding;
 use super::outcome::{Output, Reader};
 use super::rules::Comparison;
 use super::scenes::Cue;
 use super::scripts::worker_of;
+
+type Lookups = BTreeSet<(ProgramId, Lookup)>;
+
+/// Iterates over the lookups of keys that the `others` never seek in the same collection.
+fn lookups_beyond<'a>(
+    lookups: &'a Lookups,
+    others: &'a Lookups,
+) -> impl Iterator<Item = &'a (ProgramId, Lookup)> {
+    let sought = BTreeSet::from_iter(others.iter().map(|(_, it)| (&it.collection, &it.key)));
+    lookups
+        .iter()
+        .filter(move |(_, it)| !sought.contains(&(&it.collection, &it.key)))
+}
 
 impl Comparison<'_> {
     pub(super) fn orphan(&self) -> Option<Finding> {
@@ -19,7 +35,31 @@ impl Comparison<'_> {
         if is_derailed || mixed.is_cut {
             return None;
         }
-        self.orphaned_actor().or_else(|| self.orphaned_field())
+        (self.orphaned_actor())
+            .or_else(|| self.orphaned_entry())
+            .or_else(|| self.orphaned_field())
+    }
+
+    /// Finds an entry of a stored collection for which the new code computes another key.
+    fn orphaned_entry(&self) -> Option<Finding> {
+        self.mixed.lookups.iter().find_map(|(reader, mixed)| {
+            let (old, instance) = (self.old.lookups.get(reader)?, &reader.instance);
+            let worker = worker_of(instance);
+            let mut lost = lookups_beyond(old, mixed).filter(|(_, it)| it.is_found);
+            let (program, miss) = lost.find_map(|(_, hit)| {
+                lookups_beyond(mixed, old).find(|(_, it)| !it.is_found && it.collection == hit.collection)
+            })?;
+            let place = self.scripts.place(*program, miss.offset);
+            (!self.scripts.accepts_old_values(worker)).then(|| Finding {
+                cause: place.clone(),
+                problem: format!("{worker} seeks another key at {place} than the one under which {instance} has stored an entry"),
+                effect: None,
+                remedy: format!(
+                    "seek both keys, or convert the stored ones with `version` and `migrate`; if those entries are to be \
+                     ignored, only raise the option `version` of {worker}"
+                ),
+            })
+        })
     }
 
     /// Finds an actor whose callers now compute another key.

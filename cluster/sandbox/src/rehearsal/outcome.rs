@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::ProgramId;
 use cluster::shard::GENERATED_KEY_PREFIX;
-use vm::observation::{Kind, Read, Shape};
+use vm::observation::{Kind, Lookup, Read, Shape};
 use vm::{Data, ScriptError};
 
 /// The number of a value's parts that are compared.
@@ -105,12 +105,15 @@ pub(super) struct Outcome {
     /// The instances that have had a turn.
     pub(super) instances: BTreeSet<String>,
     pub(super) reads: BTreeMap<Reader, BTreeSet<(ProgramId, Read)>>,
+    pub(super) lookups: BTreeMap<Reader, BTreeSet<(ProgramId, Lookup)>>,
     /// The start of each function that has run.
     pub(super) functions: BTreeSet<(ProgramId, u32)>,
     /// The first bug of each reader.
     pub(super) bugs: BTreeMap<Reader, Bug>,
     /// The outputs of each instance, up to the first use of an invented answer.
     pub(super) outputs: BTreeMap<(String, Output), Parts>,
+    /// The results of the methods and of the run of each instance, in order.
+    pub(super) replies: BTreeMap<String, Vec<Parts>>,
     /// The ruined parts of the outputs, and of the headers of requests.
     pub(super) ruins: BTreeMap<(String, Output), Parts>,
     /// The instances in which `JSON.stringify` has turned `NaN` into `null`.

@@ -2,7 +2,7 @@
 //!
 //! - **A lost read.** Code no longer finds a property of an old value, and reads one that the value lacks.
 //! - **A new bug.** Only Mixed throws an error of the engine, or shows `NaN` or `undefined`.
-//! - [**Orphaned data**](super::orphans), or a [**wrong mixture**](super::mixtures).
+//! - [**Orphaned data**](super::orphans), a [**stale cache**](super::caches), or a [**wrong mixture**](super::mixtures).
 
 use std::collections::BTreeSet;
 
@@ -159,6 +159,15 @@ impl<'a> Comparison<'a> {
         }
     }
 
+    /// Like `origin`, for the object of a read. A borrowed argument can have the shape of a stored record.
+    fn origin_of(&self, reader: &Reader, read: &Read) -> Option<Origin> {
+        let is_borrowed = matches!(self.scene.cue, Cue::Borrowed(_));
+        if is_borrowed && read.is_fresh && self.cue.contains(&read.shape) {
+            return None;
+        }
+        self.origin(reader, &read.shape)
+    }
+
     /// Iterates over the reads of properties that only Mixed seeks in vain.
     fn new_misses(&self) -> impl Iterator<Item = (&Reader, &Read)> {
         let old = self
@@ -181,7 +190,7 @@ impl<'a> Comparison<'a> {
     pub(super) fn has_outdated_arguments(&self) -> bool {
         let (of_old_values, others): (Vec<_>, Vec<_>) = self
             .new_misses()
-            .partition(|(reader, it)| self.origin(reader, &it.shape).is_some());
+            .partition(|(reader, it)| self.origin_of(reader, it).is_some());
         let of_arguments = others.iter().filter(|(_, it)| self.cue.contains(&it.shape));
         let names = BTreeSet::from_iter(of_arguments.map(|(_, it)| &it.name));
         !names.is_empty() && of_old_values.iter().all(|(_, it)| names.contains(&it.name))
@@ -194,7 +203,7 @@ impl<'a> Comparison<'a> {
             .iter()
             .filter(|(program, it)| it.found.is_none() && scripts.is_new(*program));
         misses.find_map(|(program, miss)| {
-            let (added, origin) = (miss.name.as_deref()?, self.origin(reader, &miss.shape)?);
+            let (added, origin) = (miss.name.as_deref()?, self.origin_of(reader, miss)?);
             let of_object = || old.iter().filter(|(_, it)| it.shape == miss.shape);
             let (before, lost) = of_object().find(|(before, it)| {
                 // The code may have added properties to the object before it reads the former one.

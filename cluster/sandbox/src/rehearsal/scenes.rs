@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use transport::{Address, Namespace};
 use vm::Data;
-use vm::methods::Signature;
+use vm::methods::{History, Signature};
 
 use super::scripts::Scripts;
 use super::{Sample, SampledInstance};
@@ -58,7 +58,14 @@ fn calls(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) -> Opti
         .unwrap_or(own);
     let handlers = &program.worker(worker)?.class()?.handlers;
     let kept = own.methods().filter(|it| {
-        next.method(it.method()) == Some(it) && handlers.iter().any(|name| name == it.method())
+        let route = next.route(it, it.count(), &History::new());
+        // A change of such a pattern shows as a read that fails, which the rules recognise.
+        let pair = [Some(*it), next.method(it.method())];
+        let keeps_object = pair
+            .iter()
+            .all(|it| it.is_some_and(Signature::takes_one_object));
+        (keeps_object || route.is_some_and(|route| route.method == it.method()))
+            && handlers.iter().any(|name| name == it.method())
     });
     let call = |signature: &Signature| {
         let fits = |method: &str| {

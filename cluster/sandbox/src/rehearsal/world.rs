@@ -36,6 +36,8 @@ pub(super) struct Holder {
     pub(super) records: Records,
     /// The variables of modules whose changed values the deploy has discarded.
     pub(super) reset: Vec<String>,
+    /// Those whose changed values it has kept.
+    pub(super) kept: Vec<String>,
 }
 
 pub(super) struct Worlds {
@@ -44,6 +46,9 @@ pub(super) struct Worlds {
     pub(super) holders: Vec<Holder>,
     /// It is built when a scene first needs it.
     new: OnceCell<World>,
+    /// Worlds whose instances have the initial values in the variables of their modules. They too are built on demand.
+    cleared: OnceCell<Box<Worlds>>,
+    instances: Vec<SampledInstance>,
     director: Arc<Director>,
     runs: Arc<Runs>,
 }
@@ -170,6 +175,8 @@ impl Worlds {
             mixed,
             holders: Vec::new(),
             new: OnceCell::new(),
+            cleared: OnceCell::new(),
+            instances: instances.to_vec(),
             director,
             runs,
         };
@@ -199,6 +206,8 @@ impl Worlds {
         }
         deploy(&mut self.mixed, scripts)?;
         self.new.take();
+        self.cleared.take();
+        self.instances.push(instance.clone());
         self.add_holder(scripts, instance)
     }
 
@@ -216,13 +225,15 @@ impl Worlds {
             });
             let mut reset = before.unwrap_or_default();
             // Several files can have a variable of one name, and a deploy can rename the files.
-            for kept in run.changed_module_variables(program) {
-                if let Some(at) = reset.iter().position(|it| *it == kept) {
+            let kept = run.changed_module_variables(program);
+            for name in &kept {
+                if let Some(at) = reset.iter().position(|it| it == name) {
                     reset.remove(at);
                 }
             }
             self.holders.push(Holder {
                 reset,
+                kept,
                 is_moved: scripts.is_new(view.program)
                     || scripts.change.loops.contains(address.name()),
                 records: run.records(program, &self.director.choices),
@@ -340,6 +351,38 @@ impl Worlds {
         }
         let new = self.migrated(scripts)?;
         self.play(self.new.get_or_init(|| new), scene)
+    }
+
+    /// Plays a scene in Old and Mixed, as if no instance had changed a variable of its modules.
+    pub(super) fn play_cleared(
+        &self,
+        scripts: &Scripts,
+        scene: &Scene,
+    ) -> Result<[Outcome; 2], SandboxError> {
+        let worlds = match self.cleared.get() {
+            Some(worlds) => worlds,
+            None => {
+                let worlds = Box::new(self.without_module_changes(scripts)?);
+                self.cleared.get_or_init(|| worlds)
+            }
+        };
+        let old = worlds.play(&worlds.old, scene)?;
+        Ok([old, worlds.play(&worlds.mixed, scene)?])
+    }
+
+    fn without_module_changes(&self, scripts: &Scripts) -> Result<Worlds, SandboxError> {
+        let mut instances = self.instances.clone();
+        for SampledInstance { view, .. } in &mut instances {
+            if let Some(program) = scripts.program(view.program)
+                && let Some(mut run) = query::run(program, view).map_err(unreadable)?
+            {
+                run.revert_module_variables(program);
+                view.snapshot = Some(run.encode(program).into());
+            }
+        }
+        // It has its own director, which remembers the requests of the last scene in its Old.
+        let director = self.director.duplicate();
+        Worlds::new(scripts, &instances, self.old.settings.clone(), director)
     }
 
     /// A run without a verdict takes its plan if that needs no history, and otherwise stays as it is.

@@ -259,3 +259,38 @@ fn no_deploy_orphans_data_or_repeats_a_request_that_has_moved() {
         shop.deploy(&source).expect_code(1).reports(&[cause]);
     }
 }
+
+const TICKETS: &str = "import { actor } from 'troupe';
+const prices = new Map(); const seen = new Set();
+function priceOf(zone) { if (!prices.has(zone)) prices.set(zone, zone * 300); return prices.get(zone); }
+const keyOf = day => `day:${day}`;
+export const Office = actor(class {
+  sold = new Map();
+  events = [];
+  quote(zone) { return priceOf(zone); }
+  sell(day) { this.sold.set(keyOf(day), (this.sold.get(keyOf(day)) ?? 0) + 1); }
+  note({ id }) { if (seen.has(id)) return 'known'; seen.add(id); this.events.push({ id: id }); return 'new'; }
+}, { /* Office */ });";
+
+#[test]
+fn no_deploy_keeps_a_stale_cache_or_loses_the_entries_of_a_map() {
+    let shop = Shop::with(TICKETS);
+    for call in ["quote 2", "sell 5", r#"note {"id":"a"}"#] {
+        shop.call(&format!("Office/1 {call}"));
+    }
+    let dearer = TICKETS.replace("300", "350");
+    shop.deploy(&dearer)
+        .expect_code(1)
+        .reports(&["`prices`", "still have 600 instead of 700"]);
+    shop.deploy(&TICKETS.replace("day:", "sold:"))
+        .expect_code(1)
+        .reports(&["another key at shop.js:9"]);
+    // Neither a changed answer beside a set that is no cache, nor a client's renamed argument is a finding.
+    let reworded = TICKETS.replace("'new'", "'noted'");
+    shop.deploy(&reworded.replace("note({ id })", "note({ eventId: id })"))
+        .expect_code(0);
+    let emptied = dearer.replace("prices = new Map()", "prices = new Map([])");
+    shop.deploy(&emptied.replace("/* Office */", "version: 2"))
+        .expect_code(0);
+    assert_eq!(shop.troupe("call Office/1 quote 2").json(), 700);
+}

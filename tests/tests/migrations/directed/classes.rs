@@ -94,6 +94,7 @@ fn a_stored_value_of_another_shape_needs_a_new_version() {
         ["terms = {}", "terms = { fee: 5 } %% version: 2, migrate: () => ({ terms: { fee: 1 } })", "", "| state", "{terms:{fee:1}}"],
         ["seen = []", "seen = new Set()", "", "|", "stays: an array in `this.seen`"],
         [CART, &taxed, "", "add(1) |", "stays: without the property `tax`"],
+        [CART, &taxed.replace("item.tax", "item.tax ?? 0"), "", "add(1) | add(2) sum()", "null [0,2]"],
         [CART, &taxed, "", "| add(1) sum()", "null [2]"],
         [STATUS, &STATUS.replace("Open, Paid", "Open, Review, Paid"), "", "pay() |", "stays: the value 1, which meant `S.Paid`"],
         [STATUS, &STATUS.replace("Open, Paid", "Open, Paid, Review"), "", "pay() | state", "{status:1}"],

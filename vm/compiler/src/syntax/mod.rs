@@ -4,6 +4,7 @@
 
 mod api_use;
 mod false_errors;
+mod memo;
 pub(crate) mod namespaces;
 mod nesting;
 mod parameters;
@@ -20,6 +21,7 @@ use vm::source::{Source, Span};
 
 pub(crate) use api_use::{ApiUse, TREE_NAMES, TREE_ONLY, not_a_tree};
 pub(crate) use false_errors::is_false_error;
+pub(crate) use memo::Memo;
 pub(crate) use parameters::{HELPERS, parameter_for};
 pub(crate) use requests::{
     ModuleRequest, RequestKind, Requests, literal_argument, literal_text, parse_leniently,

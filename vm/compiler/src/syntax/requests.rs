@@ -18,7 +18,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
 use super::api_use::{self, ApiUse};
-use super::{check_nesting, may_be_commonjs, parse_options, source_type};
+use super::{Memo, check_nesting, may_be_commonjs, parse_options, source_type};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ModuleRequest {
@@ -43,7 +43,7 @@ pub(crate) enum RequestKind {
 }
 
 /// The modules that a file requests.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Requests {
     pub(crate) imports: Vec<ModuleRequest>,
     /// The calls of `require` with a literal, if the file can be CommonJS.
@@ -82,6 +82,11 @@ pub(crate) fn parse_leniently<'a>(
 
 /// Returns a file's requests. There are none if the file cannot be parsed.
 pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
+    static KNOWN: Memo<Requests> = Memo::new();
+    Requests::clone(&KNOWN.get(source, limits, || find_requests(source, limits)))
+}
+
+fn find_requests(source: &Source, limits: &BuildLimits) -> Requests {
     let (mut requests, allocator) = (Requests::default(), Allocator::default());
     let Some(parsed) = parse_leniently(&allocator, source, limits) else {
         return requests;

@@ -68,8 +68,8 @@ pub struct Links {
     pub(crate) names: Vec<(Text, PositionCache)>,
     /// The index of the key `length`.
     pub(crate) length: Option<u32>,
-    /// The executable form of each function.
-    pub(crate) ops: Vec<Ops>,
+    /// The executable form of each function, built on its first call. Most functions of the runtime and of packages never run.
+    pub(crate) ops: Vec<OnceLock<Box<Ops>>>,
     /// Whether the `groups` objects of matches have no prototype.
     pub(crate) has_bare_objects: bool,
     /// Whether a test has disabled the interpreter's shortcuts. Only a debug build reads it.
@@ -495,6 +495,19 @@ impl Code {
     ) -> Option<&'t V> {
         let (name, cache) = &self.links.names[key as usize];
         table.get_cached(name, cache)
+    }
+
+    /// Returns the executable form of the function at an index, which must come from this code.
+    #[inline(always)]
+    pub(crate) fn ops(&self, index: u32) -> &Ops {
+        self.links.ops[index as usize].get_or_init(|| self.translated(index))
+    }
+
+    #[cold]
+    fn translated(&self, index: u32) -> Box<Ops> {
+        let heights = verify::heights(self, index).expect("linked code is verified");
+        let marks = ops::Marks::default();
+        Box::new(ops::translate(self, FunctionIndex(index), &heights, marks))
     }
 
     /// Returns the function at an index, which must come from this code.

@@ -214,7 +214,7 @@ impl<'p> Machine<'p> {
             Value::Node(id) => self.closure_of(id),
             Value::Frozen(Data::Function(function)) => {
                 let code = self.code;
-                let ops = &code.links.ops[function.function.0 as usize];
+                let ops = code.ops(function.function.0);
                 Some((ops, Captured::Frozen(function)))
             }
             _ => None,

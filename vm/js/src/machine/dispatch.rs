@@ -91,6 +91,10 @@ impl<'p> Machine<'p> {
                 self.observe_read(self.stack[r(object)], self.stack[r(key)]);
                 Ok(Flow::Next)
             }
+            ObserveLookup { object, key } => {
+                self.observe_lookup(self.stack[r(object)], self.stack[r(key)]);
+                Ok(Flow::Next)
+            }
             _ => self.read_op(op, base),
         }
     }

@@ -236,7 +236,7 @@ impl<'p> Machine<'p> {
         });
         let captures = captures.collect();
         Ok(Value::Closure(self.heap.add_closure(Closure {
-            ops: &code.links.ops[index as usize],
+            ops: code.ops(index),
             captures,
         })))
     }

@@ -49,18 +49,36 @@ fn literals(unit: Unit<'_>) -> BTreeMap<BTreeSet<String>, (u32, u32)> {
     literals.collect()
 }
 
-/// Returns the keys of the literals that have gained a property which the new code reads, with a description.
-pub(super) fn extended_literals(old: Unit<'_>, new: Unit<'_>) -> Vec<(Vec<String>, String)> {
-    use Instruction::{CallMethod, GetMethod, GetProperty, GetSlotProperty};
-    let read = script_instructions(new).filter_map(|(_, _, instruction)| match instruction {
-        GetProperty(name)
+/// Returns the properties that a script reads, each with whether every read has a default, as in `item.tip ?? 0`.
+fn reads(unit: Unit<'_>) -> BTreeMap<String, bool> {
+    use Instruction::*;
+    let mut reads = BTreeMap::new();
+    for (function, at, instruction) in script_instructions(unit) {
+        if let GetProperty(name)
         | GetMethod(name)
         | GetSlotProperty { key: name, .. }
-        | CallMethod { key: name, .. } => Some(key(new.code, name)),
-        _ => None,
-    });
-    let (read, olds, news): (BTreeSet<String>, _, _) =
-        (read.collect(), literals(old), literals(new));
+        | CallMethod { key: name, .. } = instruction
+        {
+            let instructions = &unit.code.functions[function as usize].instructions;
+            let has_default = matches!(
+                instructions.get(at as usize + 1),
+                Some(
+                    JumpIfNotNullishKeep(_)
+                        | JumpIfDefinedKeep(_)
+                        | JumpIfTrueKeep(_)
+                        | JumpIfNullish(_)
+                )
+            );
+            *reads.entry(key(unit.code, name)).or_insert(true) &= has_default;
+        }
+    }
+    reads
+}
+
+/// Returns the keys of the literals that have gained a property which the new code reads without a default, with a
+/// description.
+pub(super) fn extended_literals(old: Unit<'_>, new: Unit<'_>) -> Vec<(Vec<String>, String)> {
+    let (read, olds, news) = (reads(new), literals(old), literals(new));
     let removed = olds
         .keys()
         .filter(|keys| !keys.is_empty() && !news.contains_key(*keys));
@@ -71,10 +89,15 @@ pub(super) fn extended_literals(old: Unit<'_>, new: Unit<'_>) -> Vec<(Vec<String
         added.find_map(|(after, (function, at))| {
             // Code that still reads the keys that the literal has lost accepts both forms.
             let lost = Vec::from_iter(before.difference(after));
-            if !lost.is_empty() && lost.iter().all(|name| read.contains(*name)) {
+            if !lost.is_empty() && lost.iter().all(|name| read.contains_key(*name)) {
                 return None;
             }
-            let name = after.difference(before).find(|name| read.contains(*name))?;
+            // A default hides the loss of a renamed property.
+            let is_missed = |name: &&String| {
+                read.get(*name)
+                    .is_some_and(|has_default| !has_default || !lost.is_empty())
+            };
+            let name = after.difference(before).find(is_missed)?;
             let description = format!(
                 "an object without the property `{name}`, which {} now sets",
                 new.line_at(*function, *at)

@@ -3,6 +3,7 @@
 //! Every top-level variable of an ES module is a numbered *module variable*, which functions address directly.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use oxc_allocator::Allocator;
 use oxc_ast::ast::{
@@ -12,12 +13,13 @@ use oxc_ast::ast::{
 use oxc_span::GetSpan;
 use vm::bytecode::standard::ModuleVariable;
 use vm::limits::BuildLimits;
-use vm::source::Span;
+use vm::source::{Source, Span};
 
 use super::super::exports::{Binding, Exports};
 use super::super::linker::Linker;
 use super::super::parse::parse;
-use crate::modules::{FileFormat, Graph};
+use crate::modules::{FileFormat, FileKind, Graph};
+use crate::syntax::Memo;
 use crate::syntax::namespaces::has_value;
 
 /// The number of passes after which re-exports that still have no target count as missing.
@@ -41,6 +43,22 @@ struct Interface {
     /// The top-level names that are imports or types.
     locals: BTreeMap<String, Target>,
     is_incomplete: bool,
+}
+
+fn interface_of(source: &Source, kind: FileKind, limits: &BuildLimits) -> Arc<Interface> {
+    static KNOWN: Memo<Interface> = Memo::new();
+    let incomplete = || Interface {
+        is_incomplete: true,
+        ..Interface::default()
+    };
+    if kind.format != FileFormat::Module {
+        return Arc::new(incomplete());
+    }
+    KNOWN.get(source, limits, || {
+        let allocator = Allocator::default();
+        let program = parse(&allocator, source, kind, limits);
+        program.map_or_else(|_| incomplete(), |it| Interface::of(&it))
+    })
 }
 
 impl Linker {
@@ -69,23 +87,9 @@ impl Linker {
             .functions
             .push(Default::default());
         self.linking.kinds.clone_from(&graph.kinds);
-        let interfaces = graph
-            .sources
-            .iter()
-            .zip(&graph.kinds)
-            .map(|(source, kind)| {
-                let allocator = Allocator::default();
-                let program = (kind.format == FileFormat::Module)
-                    .then(|| parse(&allocator, source, *kind, limits).ok());
-                program.flatten().as_ref().map_or(
-                    Interface {
-                        is_incomplete: true,
-                        ..Interface::default()
-                    },
-                    Interface::of,
-                )
-            });
-        let interfaces: Vec<Interface> = interfaces.collect();
+        let files = graph.sources.iter().zip(&graph.kinds);
+        let interfaces =
+            Vec::from_iter(files.map(|(source, kind)| interface_of(source, *kind, limits)));
         for _ in 0..PASSES_MAX {
             let mut has_changed = false;
             for file in &graph.order {

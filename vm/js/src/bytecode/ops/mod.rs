@@ -416,6 +416,11 @@ pub(crate) enum Op {
         object: Register,
         key: Register,
     },
+    /// Reports the call of a method with one argument, which may seek a key in a `Map` or a `Set`.
+    ObserveLookup {
+        object: Register,
+        key: Register,
+    },
 }
 
 /// An operator whose right operand is often an integer constant.
@@ -660,6 +665,7 @@ impl Op {
                 | Op::Statement
                 | Op::ObserveProperty { .. }
                 | Op::ObserveElement { .. }
+                | Op::ObserveLookup { .. }
         )
     }
 

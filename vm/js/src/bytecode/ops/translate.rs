@@ -108,6 +108,14 @@ fn observe(builder: &mut Builder, instruction: Instruction) {
             object: top - 1,
             key: top,
         },
+        Instruction::CallMethod { arguments: 1, .. } => Op::ObserveLookup {
+            object: top - 1,
+            key: top,
+        },
+        Instruction::CallWithReceiver(1) => Op::ObserveLookup {
+            object: top - 2,
+            key: top,
+        },
         _ => return,
     };
     builder.materialise_all();

@@ -1,10 +1,13 @@
 //! Reports reads, functions and bugs to the [`Observer`](crate::observation::Observer) of a program that has one.
 
 use super::Machine;
-use crate::data::value::Value;
+use crate::data::value::{HeapId, Value};
 use crate::error::ScriptError;
 use crate::image::{Attributes, Class, Key, Slot};
-use crate::observation::Kind;
+use crate::observation::{KEYS_MAX, Kind, Lookup};
+
+/// The number of lookups that are kept of one turn.
+const LOOKUPS_MAX: usize = 256;
 
 impl<'p> Machine<'p> {
     fn kind_of(&self, slot: &Slot) -> Kind {
@@ -19,12 +22,51 @@ impl<'p> Machine<'p> {
         }
     }
 
+    fn observed_offset(&self) -> Option<u32> {
+        let origin = self.frame.code.origins.get(self.frame.next as usize - 1)?;
+        self.code.offset_of(self.frame.code.index, origin.site)
+    }
+
+    /// Reports the key that the next op seeks, if the target is a `Map` or a `Set` from an earlier turn.
+    #[cold]
+    pub(in crate::machine) fn observe_lookup(
+        &self,
+        target: Value<'p>,
+        key: Value<'p>,
+    ) -> Option<()> {
+        let id = target.as_node().filter(|id| !self.is_fresh(*id))?;
+        let entries = self.node(id).entries()?;
+        let key = match key {
+            Value::Number(number) => Slot::Number(number.get()),
+            text => Slot::Text(text.as_text()?.clone()),
+        };
+        let is_found = entries.get(&key).is_some();
+        self.add_lookup(&entries.iter().next()?.key, &key, is_found)
+    }
+
+    fn add_lookup(&self, first: &Slot, key: &Slot, is_found: bool) -> Option<()> {
+        let json = |slot| crate::image::view(&|_| None, slot).to_json();
+        let mut seen = self.code.links.observer.as_ref()?.lock();
+        if seen.lookups.len() < LOOKUPS_MAX {
+            seen.lookups.insert(Lookup {
+                collection: json(first),
+                key: json(key),
+                is_found,
+                offset: self.observed_offset()?,
+            });
+        }
+        Some(())
+    }
+
+    fn is_fresh(&self, id: HeapId) -> bool {
+        id.index() >= self.heap.nodes.first_created()
+    }
+
     /// Reports the read that the next op makes. It runs no script code.
     #[cold]
     pub(in crate::machine) fn observe_read(&self, target: Value<'p>, key: Value<'p>) -> Option<()> {
         let observer = self.code.links.observer.as_ref()?;
-        let origin = self.frame.code.origins.get(self.frame.next as usize - 1)?;
-        let offset = self.code.offset_of(self.frame.code.index, origin.site)?;
+        let offset = self.observed_offset()?;
         // The objects of the program itself, such as `process.env`, are replaced with it.
         let shared = self.code.shared_base().nodes.len();
         let id = target
@@ -42,11 +84,18 @@ impl<'p> Machine<'p> {
                 if entry.is_some_and(|it| it.attributes().has(Attributes::ACCESSOR)) {
                     return None;
                 }
+                if object.properties.len() > KEYS_MAX && !self.is_fresh(id) {
+                    let first = &object.properties.iter().next()?.key;
+                    return self.add_lookup(first, key.slot(), entry.is_some());
+                }
                 (Some(name), entry.map(|it| self.kind_of(&it.value)))
             }
             _ => return None,
         };
-        observer.lock().add_read(offset, object, name, found);
+        let is_fresh = self.is_fresh(id);
+        observer
+            .lock()
+            .add_read(offset, object, name, found, is_fresh);
         Some(())
     }
 

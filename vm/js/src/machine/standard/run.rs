@@ -211,7 +211,9 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     pub(in crate::machine) fn ops_of(&self, id: HeapId) -> Option<&'p Ops> {
         let (node, code) = (self.heap.nodes.get_shared(id), self.code);
-        (node.class == Class::Closure).then(|| code.links.ops.get(node.word as usize))?
+        let is_function =
+            node.class == Class::Closure && (node.word as usize) < code.links.ops.len();
+        is_function.then(|| code.ops(node.word))
     }
 }
 

@@ -1,0 +1,78 @@
+//! Finds a stale cache: a top-level variable that keeps a result of the old code across a deploy.
+//!
+//! The scene is played again with the variables of the modules in their initial state. If an output does not depend on that under
+//! the deployed release, but does under the new one, then the new code would compute something else than it finds there.
+
+use vm::Data;
+
+use super::finding::Finding;
+use super::outcome::{Outcome, Output};
+use super::ruins::quote;
+use super::rules::{Comparison, is_same};
+use super::world::Holder;
+
+/// An instance, one of its outputs with a number, and the path of a part.
+type Place<'a> = (&'a String, &'a Output, usize, &'a String);
+
+fn part_at<'a>(outcome: &'a Outcome, place: Place<'_>) -> Option<&'a Data> {
+    let (instance, output, number, path) = place;
+    match output {
+        Output::Result => outcome.replies.get(instance)?.get(number)?.get(path),
+        _ => (outcome.outputs.get(&(instance.clone(), output.clone()))?).get(path),
+    }
+}
+
+fn places(outcome: &Outcome) -> Vec<Place<'_>> {
+    let mut places = Vec::new();
+    for ((instance, output), parts) in &outcome.outputs {
+        places.extend(parts.keys().map(|path| (instance, output, 0, path)));
+    }
+    for (instance, replies) in &outcome.replies {
+        for (number, parts) in replies.iter().enumerate() {
+            let paths = parts.keys();
+            places.extend(paths.map(|path| (instance, &Output::Result, number, path)));
+        }
+    }
+    places
+}
+
+impl<'a> Comparison<'a> {
+    /// Returns an instance of the scene that takes changed top-level variables to the new code.
+    pub(super) fn keeper_of_variables(&self) -> Option<&'a Holder> {
+        self.holders.iter().find(|it| {
+            let has_run = it.address == self.scene.instance
+                || self.mixed.instances.contains(&it.address.to_string());
+            has_run
+                && !it.kept.is_empty()
+                && self.scripts.is_new(it.program)
+                && !self.scripts.accepts_old_values(it.address.name())
+        })
+    }
+
+    /// Compares the scene with its outcomes in Old and Mixed without the changes of top-level variables.
+    pub(super) fn stale_cache(&self, keeper: &Holder, cleared: &[Outcome; 2]) -> Option<Finding> {
+        let [old_cleared, mixed_cleared] = cleared;
+        places(self.old).into_iter().find_map(|place| {
+            let (stale, fresh) = (part_at(self.old, place), part_at(mixed_cleared, place)?);
+            let mut others = [old_cleared, self.mixed].into_iter();
+            if is_same(stale, Some(fresh)) || !others.all(|it| is_same(stale, part_at(it, place))) {
+                return None;
+            }
+            let (instance, output, ..) = place;
+            let (worker, names) = (keeper.address.name(), keeper.kept.join("` or `"));
+            Some(Finding {
+                cause: format!("the cache {names}"),
+                problem: format!("{} keeps results of the old code in the top-level variable `{names}`", keeper.address),
+                effect: Some(format!(
+                    "the {output} of {instance} would still have {} instead of {}",
+                    quote(stale),
+                    quote(Some(fresh))
+                )),
+                remedy: format!(
+                    "to empty it, edit its initial value, as from `new Map()` to `new Map([])`, and raise the option `version` of \
+                     {worker}; to keep those results, only raise `version`"
+                ),
+            })
+        })
+    }
+}
