@@ -37,7 +37,7 @@ pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
 pub use deploy_checks::{
     CallSite, CallSites, InputChange, KeyedStep, KeyedSteps, Outline, Replacement, Unit,
-    call_sites, input_change, keyed_steps, upgrade_calls,
+    call_across_upgrade, call_sites, input_change, keyed_steps, upgrade_calls,
 };
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use hosts::declared_hosts;

@@ -46,8 +46,8 @@ pub struct Read {
     pub shape: Shape,
     /// The type of the value, or `None` if the object lacks the property.
     pub found: Option<Kind>,
-    /// Whether the same turn has created the object, as it does with the arguments of a call.
-    pub is_fresh: bool,
+    /// Whether the object has come with the input of the turn, as the arguments of a call do.
+    pub is_input: bool,
 }
 
 /// A search for a key in a stored `Map`, `Set` or dictionary. Keys are JSON.
@@ -78,6 +78,8 @@ pub struct Observations {
     pub bugs: Vec<ScriptError>,
     /// Whether `JSON.stringify` has turned `NaN` into `null`.
     pub has_hidden_nan: bool,
+    /// The number of the first node that the script's own code can have created.
+    pub(crate) first_own: Option<u32>,
     /// The last read at each place, which a loop over records repeats.
     last: BTreeMap<u32, LastRead>,
 }
@@ -120,22 +122,22 @@ impl Observations {
         object: &HeapNode,
         name: Option<&Text>,
         found: Option<Kind>,
-        is_fresh: bool,
+        is_input: bool,
     ) {
         let is_repeated = self.last.get(&offset).is_some_and(|last| {
-            (last.0.as_ref(), last.2, last.3) == (name, found, is_fresh)
+            (last.0.as_ref(), last.2, last.3) == (name, found, is_input)
                 && keys_of(object).eq(&last.1)
         });
         if !is_repeated && let Some(shape) = shape_of(object) {
             let keys = keys_of(object).cloned().collect();
             self.last
-                .insert(offset, (name.cloned(), keys, found, is_fresh));
+                .insert(offset, (name.cloned(), keys, found, is_input));
             self.reads.insert(Read {
                 offset,
                 name: name.map(Text::to_string_lossy),
                 shape,
                 found,
-                is_fresh,
+                is_input,
             });
         }
     }

@@ -168,19 +168,20 @@ impl WorkerDefinition {
             .unwrap_or(&self.name)
     }
 
-    /// Returns whether the worker has a later `version` than another, and no `migrate`, and so declares that it accepts the
-    /// old values as they are.
-    pub fn accepts_values_of(&self, old: &Self) -> bool {
-        let version = |worker: &Self| {
-            let of_function = worker.declarations().find_map(|it| match it {
-                Instruction::Version(version) => Some(*version),
-                _ => None,
-            });
-            worker
-                .class()
-                .map_or(of_function.unwrap_or(1), |class| class.version)
-        };
-        let converts = |it: &Instruction| {
+    /// Returns the option `version`.
+    pub fn version(&self) -> u32 {
+        let of_function = self.declarations().find_map(|it| match it {
+            Instruction::Version(version) => Some(*version),
+            _ => None,
+        });
+        self.class()
+            .map_or(of_function.unwrap_or(1), |class| class.version)
+    }
+
+    /// Returns whether the worker has the option `migrate`.
+    pub fn has_migrate(&self) -> bool {
+        let mut instructions = self.code.instructions.iter();
+        instructions.any(|it| {
             matches!(
                 it,
                 Instruction::RunTasks {
@@ -188,8 +189,7 @@ impl WorkerDefinition {
                     ..
                 }
             )
-        };
-        version(self) > version(old) && !self.code.instructions.iter().any(converts)
+        })
     }
 
     /// Returns the option `budget`.

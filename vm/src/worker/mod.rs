@@ -32,7 +32,7 @@ pub use crate::protocol::{
 };
 pub use crate::tasks::inspect::{HeapSize, WaitingCall, WaitingStack};
 pub use open_waits::WaitSummary;
-pub use records::Records;
+pub use records::{Changes, Records};
 
 /// The reason why a run cannot be created.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

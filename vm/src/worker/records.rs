@@ -16,6 +16,15 @@ use js::text::Text;
 /// Objects whose keys are data would otherwise each add a shape.
 const SHAPES_MAX: usize = 256;
 
+/// Selects the changes of a top-level variable that count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Changes {
+    /// Those that cannot be made again.
+    OfData,
+    /// Also the promises, clients and other objects that it has cached.
+    All,
+}
+
 /// The kinds of record in some values.
 #[derive(Clone, Debug, Default)]
 pub struct Records {
@@ -111,6 +120,7 @@ fn is_own_data(program: &Program, tasks: &Tasks, node: &HeapNode) -> bool {
     };
     match node.class {
         Class::Array | Class::Map | Class::Set | Class::Date | Class::Variable => true,
+        Class::ArrayBuffer | Class::TypedArray | Class::DataView => true,
         Class::Object => {
             node.prototype
                 .is_none_or(|it| it == Intrinsic::ObjectPrototype.id())
@@ -132,10 +142,10 @@ fn contents(node: &HeapNode) -> Vec<Slot> {
 }
 
 /// Returns the nodes of the script's own data that a value of the base leads to, and that a run has changed.
-fn changed_data(program: &Program, tasks: &Tasks, value: &Slot) -> Vec<u32> {
+fn changed_data(program: &Program, tasks: &Tasks, value: &Slot, changes: Changes) -> Vec<u32> {
     let is_foreign = |slot: &Slot| {
         let node = slot.as_node().and_then(|id| tasks.node(id));
-        node.is_some_and(|it| !is_own_data(program, tasks, it))
+        changes == Changes::OfData && node.is_some_and(|it| !is_own_data(program, tasks, it))
     };
     let (mut open, mut seen) = (Vec::from_iter(value.reference()), BTreeSet::new());
     let mut changed = Vec::new();
@@ -153,7 +163,9 @@ fn changed_data(program: &Program, tasks: &Tasks, value: &Slot) -> Vec<u32> {
         }
         let (before, after) = (contents(initial), contents(now));
         let is_changed = |(old, new): (&Slot, &Slot)| old != new && !is_foreign(new);
-        let has_changed = before.len() != after.len() || before.iter().zip(&after).any(is_changed);
+        let has_changed = before.len() != after.len()
+            || initial.bytes() != now.bytes()
+            || before.iter().zip(&after).any(is_changed);
         if has_changed && !std::ptr::eq(initial, now) {
             changed.push(id.index());
         }
@@ -163,20 +175,24 @@ fn changed_data(program: &Program, tasks: &Tasks, value: &Slot) -> Vec<u32> {
 }
 
 /// Returns the top-level variables of the script's own files whose data a run has changed, each with those nodes.
-fn changed_variables(program: &Program, tasks: &Tasks) -> Vec<(String, Vec<u32>)> {
+fn changed_variables(
+    program: &Program,
+    tasks: &Tasks,
+    changes: Changes,
+) -> Vec<(String, Vec<u32>)> {
     let code = program.code();
     let variables = code.standard.iter().flat_map(|it| &it.variables);
-    let changes = variables
+    let changed = variables
         .zip(&tasks.base.variables)
         .filter_map(|(variable, slot)| {
             let (source, _) = code.sources.file(variable.file as usize)?;
             let nodes = source
                 .is_own()
-                .then(|| changed_data(program, tasks, slot))?;
+                .then(|| changed_data(program, tasks, slot, changes))?;
             let name = code.keys.get(variable.name as usize)?;
             (!nodes.is_empty()).then(|| (name.to_string(), nodes))
         });
-    changes.collect()
+    changed.collect()
 }
 
 impl Worker {
@@ -211,10 +227,10 @@ impl Worker {
     }
 
     /// Returns the names of the top-level variables of the script's own files whose data the run has changed.
-    pub fn changed_module_variables(&self, program: &Program) -> Vec<String> {
+    pub fn changed_module_variables(&self, program: &Program, changes: Changes) -> Vec<String> {
         let tasks = self.tasks.iter();
-        let changes = tasks.flat_map(|tasks| changed_variables(program, tasks));
-        changes.map(|(name, _)| name).collect()
+        let changed = tasks.flat_map(|tasks| changed_variables(program, tasks, changes));
+        changed.map(|(name, _)| name).collect()
     }
 
     /// Gives those variables their initial data.
@@ -222,7 +238,7 @@ impl Worker {
         let Some(tasks) = self.tasks.as_deref_mut() else {
             return;
         };
-        let changes = changed_variables(program, tasks).into_iter();
+        let changes = changed_variables(program, tasks, Changes::All).into_iter();
         let reverted = BTreeSet::from_iter(changes.flat_map(|(_, nodes)| nodes));
         let overlay = tasks.image.overlay().iter();
         let kept = overlay.filter(|(index, _)| !reverted.contains(index));

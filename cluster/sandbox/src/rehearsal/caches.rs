@@ -45,21 +45,30 @@ impl<'a> Comparison<'a> {
             has_run
                 && !it.kept.is_empty()
                 && self.scripts.is_new(it.program)
-                && !self.scripts.accepts_old_values(it.address.name())
+                && !self.scripts.raises_version(it.address.name())
         })
     }
 
     /// Compares the scene with its outcomes in Old and Mixed without the changes of top-level variables.
     pub(super) fn stale_cache(&self, keeper: &Holder, cleared: &[Outcome; 2]) -> Option<Finding> {
         let [old_cleared, mixed_cleared] = cleared;
+        // The old code fills a cache again. Data that it does not touch in this scene is something else.
+        let refilled = old_cleared.variables.get(&keeper.address.to_string())?;
+        let names = Vec::from_iter(
+            keeper
+                .kept
+                .iter()
+                .filter(|it| refilled.contains(it))
+                .cloned(),
+        );
+        let names = (!names.is_empty()).then(|| names.join("` or `"))?;
         places(self.old).into_iter().find_map(|place| {
-            let (stale, fresh) = (part_at(self.old, place), part_at(mixed_cleared, place)?);
-            let mut others = [old_cleared, self.mixed].into_iter();
-            if is_same(stale, Some(fresh)) || !others.all(|it| is_same(stale, part_at(it, place))) {
+            let (stale, fresh) = (part_at(self.mixed, place), part_at(mixed_cleared, place)?);
+            if is_same(stale, Some(fresh)) || !is_same(part_at(self.old, place), part_at(old_cleared, place)) {
                 return None;
             }
             let (instance, output, ..) = place;
-            let (worker, names) = (keeper.address.name(), keeper.kept.join("` or `"));
+            let worker = keeper.address.name();
             Some(Finding {
                 cause: format!("the cache {names}"),
                 problem: format!("{} keeps results of the old code in the top-level variable `{names}`", keeper.address),

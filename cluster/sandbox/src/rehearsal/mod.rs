@@ -224,7 +224,7 @@ impl Rehearsal {
             .extend(self.coverage.findings(&self.scripts, holders));
         for holder in holders
             .iter()
-            .filter(|it| !self.scripts.accepts_old_values(it.address.name()))
+            .filter(|it| !self.scripts.raises_version(it.address.name()))
         {
             self.findings.extend(
                 holder

@@ -76,7 +76,7 @@ impl Comparison<'_> {
                     name == worker && !key.starts_with(GENERATED_KEY_PREFIX) && key != "undefined"
                 })
             })?;
-            let is_waived = [caller, worker].map(|it| self.scripts.accepts_old_values(it));
+            let is_waived = [caller, worker].map(|it| self.scripts.raises_version(it));
             (is_passed_over && !is_waived.contains(&true)).then(|| Finding {
                 cause: format!("the keys of {worker}"),
                 problem: format!("{caller} would reach {other} instead of {existing}, which has the data"),

@@ -122,6 +122,8 @@ pub(super) struct Outcome {
     pub(super) results: BTreeMap<(String, String), Vec<Kind>>,
     /// The objects that runs on older code have sent, each with a sender.
     pub(super) sent: BTreeMap<Shape, String>,
+    /// The top-level variables of each instance that differ from their initial values at the end.
+    pub(super) variables: BTreeMap<String, Vec<String>>,
     /// Whether a script has read from an invented answer. What follows would not really happen.
     pub(super) is_blind: bool,
     /// Whether an instance has used up its turns.

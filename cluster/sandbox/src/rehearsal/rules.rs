@@ -162,7 +162,7 @@ impl<'a> Comparison<'a> {
     /// Like `origin`, for the object of a read. A borrowed argument can have the shape of a stored record.
     fn origin_of(&self, reader: &Reader, read: &Read) -> Option<Origin> {
         let is_borrowed = matches!(self.scene.cue, Cue::Borrowed(_));
-        if is_borrowed && read.is_fresh && self.cue.contains(&read.shape) {
+        if is_borrowed && read.is_input && self.cue.contains(&read.shape) {
             return None;
         }
         self.origin(reader, &read.shape)

@@ -13,7 +13,7 @@ use cluster::store::StateRead;
 use cluster::{Body, ProgramId};
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
-use vm::worker::Records;
+use vm::worker::{Changes, Records};
 use vm::{Data, Intent, Program, Worker};
 
 use super::destination::Destination;
@@ -30,6 +30,8 @@ const OF_WORKER_MAX: usize = 16;
 const ENDED_MAX: usize = 4;
 const STEPS_MAX: u64 = 64;
 const MESSAGES_MAX: usize = 32;
+/// The number of calls of one method of an instance.
+pub(super) const OF_METHOD_MAX: usize = 3;
 const BODY_BYTES_MAX: usize = 64 << 10;
 /// The number of an instance's timers that fire, half of them the last ones.
 const TIMERS_MAX: usize = 16;
@@ -71,8 +73,8 @@ pub struct Sample {
     pub(super) choices: BTreeSet<String>,
     /// The queued and delayed messages, with their receivers.
     pub(super) waiting: BTreeMap<Feature, (Address, Body)>,
-    /// The latest call of each method of some instances.
-    pub(super) calls: BTreeMap<(Address, String), Body>,
+    /// The latest calls of each method of some instances, in order.
+    pub(super) calls: BTreeMap<(Address, String), Vec<Body>>,
     /// The latest answers of services.
     pub(super) answers: BTreeMap<Destination, Body>,
 }
@@ -268,7 +270,7 @@ impl SampleRequest {
         let shapes = shapes.iter().map(|it| feature((run.name(), it)));
         let choices = choices.iter().map(|it| feature((run.name(), it)));
         let place = feature((run.name(), program.hash(), wait, has_timers));
-        let variables = run.changed_module_variables(program);
+        let variables = run.changed_module_variables(program, Changes::All);
         let variables = variables
             .iter()
             .map(|it| feature((run.name(), "module", it)));
@@ -387,7 +389,10 @@ impl Sample {
             match step.input {
                 TurnInput::Message { body, .. } if is_kept(&body, self.calls.len()) => {
                     if let Some(method) = body.data().ok().as_ref().and_then(method_of) {
-                        self.calls.insert((address.clone(), method), body);
+                        let calls = self.calls.entry((address.clone(), method)).or_default();
+                        calls.retain(|it| it.bytes() != body.bytes());
+                        calls.drain(..calls.len().saturating_sub(OF_METHOD_MAX - 1));
+                        calls.push(body);
                     }
                 }
                 TurnInput::Reply { body, call, .. } if is_kept(&body, self.answers.len()) => {

@@ -6,6 +6,7 @@ use transport::{Address, Namespace};
 use vm::Data;
 use vm::methods::{History, Signature};
 
+use super::sample::OF_METHOD_MAX;
 use super::scripts::Scripts;
 use super::{Sample, SampledInstance};
 use crate::event::data;
@@ -43,8 +44,14 @@ fn parameters(signature: &Signature) -> &str {
     &signature.text()[signature.method().len()..]
 }
 
-/// Returns a call of each method that the deploy keeps. It has the arguments of a recorded call with the same parameters.
-fn calls(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) -> Option<Vec<Data>> {
+/// Returns a call of each method that the deploy keeps. It has the arguments of a recorded call with the same parameters:
+/// the latest one, or one that is `age` calls older.
+fn calls(
+    scripts: &Scripts,
+    sample: &Sample,
+    instance: &SampledInstance,
+    age: usize,
+) -> Option<Vec<Data>> {
     let (address, worker) = (&instance.view.address, &instance.view.worker);
     let program = scripts.program(instance.view.program)?;
     let own = program.interface(worker)?;
@@ -79,8 +86,8 @@ fn calls(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) -> Opti
         let best =
             recorded.max_by_key(|((to, method), _)| (method == signature.method(), to == address));
         let mut message = match best {
-            Some((_, body)) => data(body),
-            None if signature.count() == 0 => {
+            Some((_, bodies)) => data(bodies.iter().nth_back(age)?),
+            None if signature.count() == 0 && age == 0 => {
                 Data::object_from([("args", Data::array(Vec::new()).ok()?)]).ok()?
             }
             None => return None,
@@ -112,7 +119,7 @@ fn start_like(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) ->
         instance: local(&view.address.with_key(NEW_KEY).ok()?)?,
         cue: Cue::Start(
             run.config().clone(),
-            calls(scripts, sample, instance).unwrap_or_default(),
+            calls(scripts, sample, instance, 0).unwrap_or_default(),
         ),
     })
 }
@@ -138,15 +145,22 @@ pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Scene> {
             .filter_map(|(to, body)| scene(to, Cue::Waiting(data(body)))),
     );
     let mut counts = BTreeMap::<&str, usize>::new();
-    for instance in &sample.instances {
+    let called = Vec::from_iter(sample.instances.iter().filter(|instance| {
         let count = counts.entry(&instance.view.worker).or_default();
         *count += 1;
-        if *count <= CALLED_MAX {
-            let calls = calls(scripts, sample, instance).into_iter().flatten();
+        *count <= CALLED_MAX
+    }));
+    for age in 0..OF_METHOD_MAX {
+        for instance in &called {
+            let calls = calls(scripts, sample, instance, age).into_iter().flatten();
             scenes.extend(
                 calls.filter_map(|call| scene(&instance.view.address, Cue::Borrowed(call))),
             );
-            scenes.extend(start_like(scripts, sample, instance));
+            scenes.extend(
+                (age == 0)
+                    .then(|| start_like(scripts, sample, instance))
+                    .flatten(),
+            );
         }
     }
     scenes

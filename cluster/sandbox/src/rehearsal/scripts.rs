@@ -69,8 +69,16 @@ impl Scripts {
         )
     }
 
-    /// Returns whether the deploy raises the `version` of a worker without a `migrate`.
+    /// Returns whether the deploy raises the `version` of a worker without a `migrate`, which declares that it accepts the
+    /// old values as they are.
     pub(super) fn accepts_old_values(&self, worker: &str) -> bool {
+        let new = self.change.activated.get(worker);
+        let new = new.and_then(|id| self.program(*id)?.worker(worker));
+        self.raises_version(worker) && new.is_some_and(|it| !it.has_migrate())
+    }
+
+    /// Returns whether the deploy raises the `version` of a worker. That settles what `migrate` cannot convert.
+    pub(super) fn raises_version(&self, worker: &str) -> bool {
         let definition = |id: &ProgramId| self.program(*id)?.worker(worker);
         let [old, new] = [&self.change.deployed, &self.change.activated].map(|it| it.get(worker));
         // A migration after the deploy takes runs from earlier programs.
@@ -78,6 +86,6 @@ impl Scripts {
         let earlier = plans.filter(|(name, _)| name == worker && old == new);
         let mut olds = earlier.map(|(_, id)| id).chain(old).filter_map(definition);
         new.and_then(definition)
-            .is_some_and(|new| olds.any(|old| new.accepts_values_of(old)))
+            .is_some_and(|new| olds.any(|old| new.version() > old.version()))
     }
 }

@@ -126,23 +126,27 @@ impl Coverage {
     ) {
         let unit_at =
             |program, offset| Some(scripts.outline(program).unit_at(offset)?.0.to_owned());
+        let functions = mixed
+            .functions
+            .iter()
+            .filter(|(program, _)| scripts.is_new(*program));
+        let reached = BTreeSet::from_iter(
+            functions.filter_map(|(program, offset)| unit_at(*program, *offset)),
+        );
         // A blind scene may have ended before the read in Mixed.
         let is_whole =
             |reader| !mixed.bugs.contains_key(reader) && mixed.reads.contains_key(reader);
         for (reader, reads) in old.reads.iter().filter(|(reader, _)| is_whole(*reader)) {
             for (program, read) in reads.iter().filter(|(_, it)| it.found.is_some()) {
-                if let Some((unit, name)) = unit_at(*program, read.offset).zip(read.name.clone()) {
+                // A run that keeps its code shows nothing about the new one.
+                let unit = unit_at(*program, read.offset).filter(|it| reached.contains(it));
+                if let Some((unit, name)) = unit.zip(read.name.clone()) {
                     let is_old = comparison.origin(reader, &read.shape).is_some();
                     self.found.insert((unit, name, is_old));
                 }
             }
         }
-        let functions = mixed
-            .functions
-            .iter()
-            .filter(|(program, _)| scripts.is_new(*program));
-        self.reached
-            .extend(functions.filter_map(|(program, offset)| unit_at(*program, *offset)));
+        self.reached.extend(reached);
     }
 
     /// Returns whether a scene has shown what becomes of the values that a replacement concerns.

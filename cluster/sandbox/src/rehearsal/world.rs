@@ -4,6 +4,7 @@
 //! keep theirs. *New* is like Mixed, but those runs have been migrated too. A deploy with `--migrate` moves them in both.
 
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::command::{Activate, CheckedRun, Command, Migrate, MigrateChecked, Offer};
@@ -13,7 +14,7 @@ use cluster::query::{self, InstanceView, QueryError};
 use cluster::{ProgramId, ShardError};
 use transport::{Address, Namespace};
 use vm::migration::Verdict;
-use vm::worker::Records;
+use vm::worker::{Changes, Records};
 use vm::{Data, Intent, QueryContext, QueryReader, Worker};
 
 use super::SampledInstance;
@@ -221,11 +222,11 @@ impl Worlds {
             && let Some(program) = scripts.program(view.program)
         {
             let before = self.run_of(&self.old, &address)?.and_then(|(view, run)| {
-                Some(run.changed_module_variables(scripts.program(view.program)?))
+                Some(run.changed_module_variables(scripts.program(view.program)?, Changes::OfData))
             });
             let mut reset = before.unwrap_or_default();
             // Several files can have a variable of one name, and a deploy can rename the files.
-            let kept = run.changed_module_variables(program);
+            let kept = run.changed_module_variables(program, Changes::All);
             for name in &kept {
                 if let Some(at) = reset.iter().position(|it| it == name) {
                     reset.remove(at);
@@ -297,13 +298,17 @@ impl Worlds {
             self.director.forget_timers(due_ms);
         }
         let instances = self.director.instances();
+        let mut variables = BTreeMap::new();
         for address in instances
             .iter()
             .filter_map(|it| Address::parse(Namespace::default(), it).ok())
         {
-            self.read(&world, &address)?;
+            variables.insert(address.to_string(), self.read(&world, &address)?);
         }
-        Ok(self.director.end())
+        Ok(Outcome {
+            variables,
+            ..self.director.end()
+        })
     }
 
     fn cues(&self, world: &World, scene: &Scene) -> Result<Vec<InjectedMessage>, SandboxError> {
@@ -327,17 +332,22 @@ impl Worlds {
             .collect())
     }
 
-    fn read(&self, world: &World, address: &Address) -> Result<(), SandboxError> {
-        if let Some((view, run)) = self.run_of(world, address)? {
-            let context = QueryContext {
-                reader: QueryReader::Worker,
-                now_ms: world.shard_ms(),
-                limits: &world.settings.limits,
-                semantics: world.settings.semantics,
-            };
-            self.director.read(&run, view.program, &context);
-        }
-        Ok(())
+    /// Records the fields and getters of an instance, and returns its changed top-level variables.
+    fn read(&self, world: &World, address: &Address) -> Result<Vec<String>, SandboxError> {
+        let Some((view, run)) = self.run_of(world, address)? else {
+            return Ok(Vec::new());
+        };
+        let context = QueryContext {
+            reader: QueryReader::Worker,
+            now_ms: world.shard_ms(),
+            limits: &world.settings.limits,
+            semantics: world.settings.semantics,
+        };
+        self.director.read(&run, view.program, &context);
+        let program = self.director.program(view.program);
+        Ok(program.map_or_else(Vec::new, |it| {
+            run.changed_module_variables(&it, Changes::All)
+        }))
     }
 
     /// Plays a scene in the world New.

@@ -294,3 +294,70 @@ fn no_deploy_keeps_a_stale_cache_or_loses_the_entries_of_a_map() {
         .expect_code(0);
     assert_eq!(shop.troupe("call Office/1 quote 2").json(), 700);
 }
+
+#[test]
+fn a_deploy_is_judged_by_what_the_values_are_for() {
+    const SOURCE: &str = "import { actor } from 'troupe';
+const hits = new Uint32Array(4), members = new Set(), OFFERS = new Map([['spring', 10]]);
+let rate;
+const load = async () => 19, key = id => id;
+export const Desk = actor(class {
+  #held = new Map(); #last = null;
+  join(id) { members.add(id); return ++hits[0]; }
+  post(text) { return 'ok'; }
+  offer() { return OFFERS.get('spring') ?? 0; }
+  async tax() { return await (rate ??= load()) + 100; }
+  hold(id, count) { this.#held.set(key(id), count); }
+  put(item) { const last = { ...this.#last }; this.#last = item; return last.fee ?? 0; }
+});";
+    let shop = Shop::with(SOURCE);
+    for call in [
+        "join ann",
+        "post ann",
+        "offer",
+        "tax",
+        "hold Ann 1",
+        "hold bob 2",
+        r#"put {"fee":5}"#,
+    ] {
+        shop.call(&format!("Desk/1 {call}"));
+    }
+    for (source, words) in [
+        (SOURCE.replace("Array(4)", "Array(8)"), "`hits`"),
+        (
+            SOURCE.replace("19", "21").replace("100", "200"),
+            "219 instead of 221",
+        ),
+        (
+            SOURCE.replace("id => id", "id => id.toLowerCase()"),
+            "another key",
+        ),
+        (
+            SOURCE.replace("last.fee", "last.commission"),
+            "`commission`",
+        ),
+    ] {
+        shop.deploy(&source).expect_code(1).reports(&[words]);
+    }
+    let harmless = SOURCE.replace("get('spring')", "get('summer')");
+    shop.deploy(&harmless.replace("'ok'", "members.has(text) ? 'ok' : 'join first'"))
+        .expect_code(0);
+}
+
+#[test]
+fn a_run_that_keeps_its_code_can_still_start_a_workflow_with_the_former_input() {
+    const SOURCE: &str = "import { sleep, start, until, workflow } from 'troupe';
+export const Claim = workflow(async input => { await sleep('400d'); return [input.id, Math.min(9, input.excess)]; });
+export const Trip = workflow(class {
+  damage = null;
+  async run() { await until(() => this.damage); await start(Claim, 2, { id: 2, excess: 5 }); }
+  report(damage) { this.damage = damage; }
+});";
+    let shop = Shop::with(SOURCE);
+    shop.troupe(r#"start Claim --key 1 --input {"id":1,"excess":5}"#)
+        .expect_code(0);
+    shop.troupe("start Trip --key 1").expect_code(0);
+    shop.deploy(&SOURCE.replace("excess", "deductible"))
+        .expect_code(1)
+        .reports(&["`deductible`", "Trip/1"]);
+}

@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use oxc_ast::AstKind;
-use oxc_ast::ast::{CallExpression, Expression};
+use oxc_ast::ast::{CallExpression, Expression, Statement};
+use oxc_semantic::AstNode;
 use oxc_span::GetSpan;
 use vm::Program;
 
@@ -22,6 +23,8 @@ struct Search {
     helpers: BTreeMap<String, usize>,
     /// The string constants of all files, by name.
     constants: BTreeMap<String, String>,
+    /// The literal parts of the results of the functions that only return a value, by name.
+    results: BTreeMap<String, String>,
     steps: Vec<Site>,
 }
 
@@ -90,13 +93,13 @@ fn sites(program: &Program) -> Vec<Site> {
     let sources = program.sources();
     let mut search = Search::default();
     for _ in 0..=HELPERS_MAX {
-        let known = (search.helpers.len(), search.constants.len());
+        let known = search.known();
         search.steps.clear();
         let files = (0..sources.len()).filter_map(|at| sources.file(at));
         for (source, base) in files.filter(|(source, _)| source.is_own()) {
             with_file(source, |file| search.read(file, base));
         }
-        if known == (search.helpers.len(), search.constants.len()) {
+        if known == search.known() {
             break;
         }
     }
@@ -143,6 +146,17 @@ fn may_have_key<'a>(file: &File<'_, 'a>, options: &'a Expression<'a>) -> bool {
     })
 }
 
+/// Returns the name that a function has from itself or from the node around it.
+fn function_name(kind: AstKind<'_>) -> Option<String> {
+    match kind {
+        AstKind::Function(it) => Some(it.id.as_ref()?.name.to_string()),
+        AstKind::VariableDeclarator(it) => Some(it.id.get_binding_identifier()?.name.to_string()),
+        AstKind::MethodDefinition(it) => Some(it.key.name()?.into_owned()),
+        AstKind::ObjectProperty(it) => Some(it.key.name()?.into_owned()),
+        _ => None,
+    }
+}
+
 /// Returns the name of the function of which `name` is a parameter, and its position.
 fn parameter(file: &File<'_, '_>, name: &Expression<'_>) -> Option<(String, usize)> {
     let (nodes, id) = (file.semantic.nodes(), declaration(file, name)?);
@@ -154,17 +168,41 @@ fn parameter(file: &File<'_, '_>, name: &Expression<'_>) -> Option<(String, usiz
         .items
         .iter()
         .position(|it| it.span == own.span)?;
-    let function = around.take(2).find_map(|kind| match kind {
-        AstKind::Function(it) => Some(it.id.as_ref()?.name.to_string()),
-        AstKind::VariableDeclarator(it) => Some(it.id.get_binding_identifier()?.name.to_string()),
-        AstKind::MethodDefinition(it) => Some(it.key.name()?.into_owned()),
-        AstKind::ObjectProperty(it) => Some(it.key.name()?.into_owned()),
-        _ => None,
-    });
+    let function = around.take(2).find_map(function_name);
     Some((function?, at))
 }
 
+/// Returns the result of a function whose body is an expression or one `return`.
+fn only_result<'a>(function: AstKind<'a>) -> Option<&'a Expression<'a>> {
+    let body = match function {
+        AstKind::ArrowFunctionExpression(it) if it.is_expression() => return it.get_expression(),
+        AstKind::ArrowFunctionExpression(it) => it.get_function_body()?,
+        AstKind::Function(it) => it.body.as_deref()?,
+        _ => return None,
+    };
+    match &body.statements[..] {
+        [Statement::ReturnStatement(it)] => it.argument.as_ref(),
+        _ => None,
+    }
+}
+
 impl Search {
+    fn known(&self) -> (usize, usize, BTreeMap<String, String>) {
+        (
+            self.helpers.len(),
+            self.constants.len(),
+            self.results.clone(),
+        )
+    }
+
+    fn read_function<'a>(&mut self, file: &File<'_, 'a>, node: &AstNode<'a>) -> Option<()> {
+        let around = [node.kind(), file.semantic.nodes().parent_kind(node.id())];
+        let name = around.into_iter().find_map(function_name)?;
+        let text = self.literal_parts(file, only_result(node.kind())?, 0)?;
+        self.results.insert(name, text);
+        Some(())
+    }
+
     fn read(&mut self, file: &File<'_, '_>, base: u32) {
         for node in file.semantic.nodes().iter() {
             match node.kind() {
@@ -176,6 +214,7 @@ impl Search {
                     );
                 }
                 AstKind::CallExpression(call) => drop(self.read_call(file, call, base)),
+                kind if kind.is_function_like() => drop(self.read_function(file, node)),
                 _ => {}
             }
         }
@@ -223,7 +262,7 @@ impl Search {
         Some(())
     }
 
-    /// Returns the literal text in a key, unless a function or a condition computes it.
+    /// Returns the literal text and the methods in a key, unless a longer function or a condition computes it.
     fn literal_parts<'a>(
         &self,
         file: &File<'_, 'a>,
@@ -250,6 +289,21 @@ impl Search {
                     .cloned()
                     .unwrap_or_default(),
             ),
+            Expression::CallExpression(call) => {
+                let name = call.callee_name()?;
+                let arguments = (0..call.arguments.len()).map(|at| inner(argument(call, at)?));
+                let arguments: String = arguments.collect::<Option<_>>()?;
+                match (self.results.get(name), &call.callee) {
+                    (Some(result), _) => Some(format!("{result}{arguments}")),
+                    (None, Expression::StaticMemberExpression(it)) if name == "toString" => {
+                        Some(inner(&it.object)? + &arguments)
+                    }
+                    (None, Expression::StaticMemberExpression(it)) => {
+                        Some(format!("{}.{name}({arguments})", inner(&it.object)?))
+                    }
+                    (None, _) => (name == "String").then_some(arguments),
+                }
+            }
             other => other.is_member_expression().then(String::new),
         }
     }
@@ -306,13 +360,17 @@ export const Payer = actor(class {
     fn the_literal_parts_of_a_key_do_not_depend_on_its_spelling() {
         let source = "import { actor, step } from 'troupe';
 const f = () => 1, PREFIX = 'pay:';
+function keyOf(id) { return PREFIX + id; }
 export const Payer = actor(class {
   async pay(order) {
     await step('same', f, { key: `pay:${order.id}` });
     await step('same', f, { key: PREFIX + order.id });
     await step('same', f, { key: `${PREFIX}${order}` });
     await step('same', f, { key: f(order) });
+    await step('same', f, { key: keyOf(order.id) });
     await step('bare', f, { key: order.id });
+    await step('bare', f, { key: String(order.id) });
+    await step('lower', f, { key: order.id.toLowerCase() });
   }
 });";
         let files = BTreeMap::from([("a.js".to_owned(), source.to_owned())]);
@@ -320,6 +378,10 @@ export const Payer = actor(class {
         let steps = &keyed_steps(&compiled.unwrap().program)["Payer"];
         assert_eq!(Vec::from_iter(&steps["same"].key_texts), ["pay:"]);
         assert_eq!(Vec::from_iter(&steps["bare"].key_texts), [""]);
+        assert_eq!(
+            Vec::from_iter(&steps["lower"].key_texts),
+            [".toLowerCase()"]
+        );
     }
 
     #[test]

@@ -12,4 +12,4 @@ pub use inputs::{InputChange, input_change};
 pub use keyed_steps::{KeyedStep, KeyedSteps, keyed_steps};
 pub use outline::{Outline, Unit};
 pub use replacements::Replacement;
-pub use upgrades::upgrade_calls;
+pub use upgrades::{call_across_upgrade, upgrade_calls};

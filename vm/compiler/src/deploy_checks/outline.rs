@@ -233,6 +233,11 @@ impl Unit {
             (AstKind::StringLiteral(it), AstKind::SwitchCase(_)) => {
                 self.choices.entry(it.value.to_string()).or_insert(offset);
             }
+            (AstKind::StringLiteral(it), AstKind::CallExpression(call))
+                if matches!(call.callee_name(), Some("includes" | "has")) =>
+            {
+                self.choices.entry(it.value.to_string()).or_insert(offset);
+            }
             (AstKind::StringLiteral(it), _) => _ = self.texts.insert(it.value.to_string()),
             (AstKind::IdentifierReference(it), _) => {
                 self.references.insert(it.name.to_string());

@@ -130,6 +130,7 @@ export const Order = workflow(() => remote(Till, 1).add({ cents: 1, rebate: 0, s
             ("const FINAL = ['paid'];", "FINAL.includes(status)", "FINAL"),
             ("const FEES = { paid: 1 };", "FEES[status]", "FEES"),
             ("", "['paid', 'void'].includes(status)", "Bill.check"),
+            ("", "this.flags.includes('paid')", "Bill.check"),
             (
                 "const Is = { Open: 'open', note: 'paid' };",
                 "status === Is.Open",

@@ -78,6 +78,12 @@ fn blocked_upgrades(path: &MigrationPath, new: &Program, worker: &str) -> Vec<St
             ));
         }
     }
+    if let Some(call) = compiler::call_across_upgrade(old, new, worker) {
+        problems.push(format!(
+            "{worker} cannot upgrade: `{call}` has moved across `upgrade()`, so a run would repeat or skip it once; keep it on \
+             its side, or if that is intended, put it into a step with a new name"
+        ));
+    }
     if old.worker(worker).is_some_and(|it| it.class().is_some()) {
         for (_, to) in plan.waits(old, new) {
             if let Err(blocker @ (Blocker::Lost(_) | Blocker::Field(_))) = to {

@@ -108,13 +108,16 @@ fn observe(builder: &mut Builder, instruction: Instruction) {
             object: top - 1,
             key: top,
         },
-        Instruction::CallMethod { arguments: 1, .. } => Op::ObserveLookup {
-            object: top - 1,
-            key: top,
+        Instruction::CallMethod {
+            arguments: count @ 1..=2,
+            ..
+        } => Op::ObserveLookup {
+            object: top - if count == 1 { 1 } else { 2 },
+            key: if count == 1 { top } else { top - 1 },
         },
-        Instruction::CallWithReceiver(1) => Op::ObserveLookup {
-            object: top - 2,
-            key: top,
+        Instruction::CallWithReceiver(count @ 1..=2) => Op::ObserveLookup {
+            object: top - if count == 1 { 2 } else { 3 },
+            key: if count == 1 { top } else { top - 1 },
         },
         _ => return,
     };

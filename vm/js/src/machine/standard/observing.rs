@@ -36,6 +36,11 @@ impl<'p> Machine<'p> {
     ) -> Option<()> {
         let id = target.as_node().filter(|id| !self.is_fresh(*id))?;
         let entries = self.node(id).entries()?;
+        // A constant of the program is replaced with it.
+        let initial = self.code.shared_base().nodes.get(id.index() as usize);
+        if initial.is_some_and(|it| it.entries() == Some(entries)) {
+            return None;
+        }
         let key = match key {
             Value::Number(number) => Slot::Number(number.get()),
             text => Slot::Text(text.as_text()?.clone()),
@@ -92,10 +97,9 @@ impl<'p> Machine<'p> {
             }
             _ => return None,
         };
-        let is_fresh = self.is_fresh(id);
-        observer
-            .lock()
-            .add_read(offset, object, name, found, is_fresh);
+        let mut seen = observer.lock();
+        let is_input = self.is_fresh(id) && seen.first_own.is_none_or(|it| id.index() < it);
+        seen.add_read(offset, object, name, found, is_input);
         Some(())
     }
 
@@ -103,7 +107,9 @@ impl<'p> Machine<'p> {
     pub(in crate::machine) fn observe_statement(&self) {
         if let Some(observer) = &self.code.links.observer {
             let function = self.code.function(self.frame.code.index);
-            observer.lock().functions.insert(function.span.start);
+            let mut seen = observer.lock();
+            seen.functions.insert(function.span.start);
+            seen.first_own.get_or_insert(self.heap.nodes.next_index());
         }
     }
 
