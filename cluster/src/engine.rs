@@ -154,6 +154,8 @@ pub struct MigratedRun {
     pub spans: Vec<EndedSpan>,
     /// Whether the migration converted a `withState` value to another version.
     pub is_converted: bool,
+    /// The changes of its tables.
+    pub commits: Vec<vm::tables::Commit>,
     /// The lines for the log of the step.
     pub notes: Vec<String>,
     /// Instructions executed.
@@ -287,6 +289,8 @@ pub struct Context<'a> {
     pub semantics: Semantics,
     /// Where the input comes from; `None` if the turn records no spans.
     pub origin: Option<Origin>,
+    /// The stored rows of the run's tables.
+    pub rows: &'a dyn vm::tables::Rows,
 }
 
 /// The result of a turn.
@@ -337,6 +341,10 @@ pub struct Remarks {
     pub contexts: Vec<(u32, vm::CallContext)>,
     /// The handlers that ended with an error, each with its message if no caller receives the error.
     pub failed_handlers: Vec<(HandlerError, Option<vm::FailedMessage>)>,
+    /// The changes of the run's tables.
+    pub commits: Vec<vm::tables::Commit>,
+    /// The warning that the state is near its size limit, if that has changed.
+    pub near_limit: Option<Option<String>>,
     /// The spans of the program, which history does not store.
     pub spans: TurnSpans,
 }

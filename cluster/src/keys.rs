@@ -7,6 +7,7 @@ pub(crate) mod erasures;
 pub(crate) mod index;
 mod labels;
 mod reading;
+pub(crate) mod tables;
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -87,6 +88,11 @@ pub(crate) const EARLY: u8 = b'^';
 /// The stored results of keyed steps.
 pub(crate) const STEP_RESULT: u8 = b'#';
 pub(crate) const SHARED_PROGRAMS: u8 = b'&';
+/// The rows of tables, and the list of each instance's tables.
+pub(crate) const TABLE: u8 = b'|';
+pub(crate) const TABLE_LIST: u8 = b'{';
+/// The actors that wait for the conversion of a table.
+pub(crate) const CONVERTING: u8 = b'}';
 pub(crate) const ISOLATION: u8 = b'~';
 
 /// Prefixes within [`ISOLATION`].

@@ -27,6 +27,7 @@ pub mod replay;
 pub mod shard;
 pub mod store;
 pub mod system;
+pub mod tables;
 mod wording;
 
 pub use address::{Aliases, is_limiter, shard_of};

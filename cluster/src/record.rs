@@ -27,12 +27,13 @@ use vm::reactive::Part;
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, ProgramId};
 
-pub(crate) use display_status::{CountProgress, UNTIL_CAUGHT_UP, UNTIL_RESUMED};
+pub(crate) use display_status::{CountProgress, UNTIL_CAUGHT_UP, UNTIL_CONVERTED, UNTIL_RESUMED};
 pub use display_status::{DisplayStatus, InstanceCounts};
 pub(crate) use erasure::DerivedRecord;
 pub use erasure::{AddressHash, ErasureMark, ErasureRecord, ErasureScope};
 pub use facts::{
     CallRecord, Fact, HandlerError, LAST_UNRECORDED_SEMANTICS, RecordedRequest, StepDetails,
+    TableChange,
 };
 pub use failure::{Failure, StackLine};
 pub(crate) use index::OpenActivity;
@@ -570,7 +571,8 @@ pub struct InstanceRecord {
     pub output: Span,
     /// The number of consecutive failures.
     pub failures: u32,
-    /// The end of the current backoff, in milliseconds of shard time, or `UNTIL_RESUMED` or `UNTIL_CAUGHT_UP`.
+    /// The end of the current backoff, in milliseconds of shard time, or `UNTIL_RESUMED`, `UNTIL_CAUGHT_UP` or
+    /// `UNTIL_CONVERTED`.
     pub backoff_until_ms: Option<u64>,
     /// Whether it is paused.
     pub is_paused: bool,
@@ -611,6 +613,11 @@ impl InstanceRecord {
     #[must_use]
     pub fn display_status(&self) -> DisplayStatus {
         DisplayStatus::new(self.status, self.is_paused, self.backoff_until_ms)
+    }
+
+    /// Returns whether the actor waits for the conversion of a table.
+    pub(crate) fn is_converting(&self) -> bool {
+        self.backoff_until_ms == Some(UNTIL_CONVERTED)
     }
 
     /// Returns whether a bug has suspended the run, or the run is still processing the inputs that it held since.

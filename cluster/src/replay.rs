@@ -9,6 +9,7 @@ use bytes::Bytes;
 use transport::{Address, RunId};
 use vm::Semantics;
 use vm::limits::Limits;
+use vm::tables::Rows;
 use vm::time_zones::Release;
 
 use crate::engine::stored;
@@ -35,6 +36,14 @@ pub enum ReplayError {
         /// The program.
         program: ProgramId,
         /// The decoder's error.
+        reason: String,
+    },
+    /// A step has read rows that cannot be read now.
+    #[error("E-gone: step {step} cannot be replayed: {reason}")]
+    Rows {
+        /// The step.
+        step: u64,
+        /// The error of the read.
         reason: String,
     },
     /// Steps are missing, because history was pruned while it was being read.
@@ -192,7 +201,12 @@ impl<'a> Replay<'a> {
     /// # Errors
     ///
     /// `Program` if the step's program is not registered, and `Pruned` if steps before it are missing.
-    pub fn step(&mut self, step: u64, record: &HistoryRecord) -> Result<(), ReplayError> {
+    pub fn step(
+        &mut self,
+        step: u64,
+        record: &HistoryRecord,
+        rows: &dyn Rows,
+    ) -> Result<(), ReplayError> {
         if self.next_step.is_some_and(|next| next < step) {
             return Err(ReplayError::Pruned { oldest: step });
         }
@@ -213,6 +227,7 @@ impl<'a> Replay<'a> {
         {
             self.begin(step, record.run, *program, worker)?;
         }
+        let limits = self.limits_at(record.time_ms);
         let Some((id, run)) = &mut self.run else {
             return Ok(());
         };
@@ -230,16 +245,13 @@ impl<'a> Replay<'a> {
             return Ok(());
         }
         let before = self.restarts.then(|| run.copy());
-        let since = self.limits_since.iter().rev();
-        let held = since.skip_while(|(at_ms, _)| *at_ms > record.time_ms);
-        let limits = held.map(|(_, limits)| limits).next();
-        let mut zones = self.time_zones_since.iter();
-        let zones = zones.find(|(at_ms, _)| *at_ms <= record.time_ms);
-        let limits = Limits {
-            time_zones: zones.map(|(_, release)| release.clone()),
-            ..limits.unwrap_or(&self.limits).clone()
-        };
-        let (ran, same) = replay_turn(run, record, &limits, self.semantics_min);
+        let (ran, same) = replay_turn(run, record, &limits, self.semantics_min, rows);
+        if let End::Trapped(thrown) | End::Suspended(thrown) = &ran.end
+            && thrown.failure.code == vm::codes::UNREADABLE_ROWS.code
+        {
+            let reason = thrown.failure.message.clone();
+            return Err(ReplayError::Rows { step, reason });
+        }
         self.turns += 1;
         note_timers(&mut self.timers, &record.input, &ran.effects);
         note_subscriptions(&mut self.subscriptions, &record.input, &ran.effects);
@@ -254,6 +266,19 @@ impl<'a> Replay<'a> {
             run.roll_back_to(&*before);
         }
         Ok(())
+    }
+
+    /// Returns the limits that were in force at a time.
+    fn limits_at(&self, time_ms: u64) -> Limits {
+        let since = self.limits_since.iter().rev();
+        let held = since.skip_while(|(at_ms, _)| *at_ms > time_ms);
+        let limits = held.map(|(_, limits)| limits).next();
+        let mut zones = self.time_zones_since.iter();
+        let zones = zones.find(|(at_ms, _)| *at_ms <= time_ms);
+        Limits {
+            time_zones: zones.map(|(_, release)| release.clone()),
+            ..limits.unwrap_or(&self.limits).clone()
+        }
     }
 
     /// Replays a migration by loading the recorded snapshot.
@@ -343,6 +368,7 @@ fn replay_turn(
     record: &HistoryRecord,
     limits: &Limits,
     semantics_min: Semantics,
+    rows: &dyn Rows,
 ) -> (TurnResult, bool) {
     let context = |semantics: Semantics| Context {
         now_ms: record.time_ms,
@@ -351,6 +377,7 @@ fn replay_turn(
         input: semantics.has_step_keys().then_some(record.stamp.id.0),
         semantics,
         origin: None,
+        rows,
     };
     let versions = &record.details.semantics;
     let [oldest, newest] =

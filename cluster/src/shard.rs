@@ -14,6 +14,7 @@ mod runs;
 mod services;
 mod state;
 mod stored;
+mod tables;
 mod turns;
 
 pub use state::rounds::expired_status;
@@ -203,6 +204,7 @@ pub(crate) struct Records {
     pub(crate) budget: turns::budget::InstructionBudget,
     pub(crate) quotas: Table<Namespace, QuotaRecord>,
     pub(crate) index: state::index::Index,
+    pub(crate) tables: tables::Tables,
     pub(crate) activity: state::activity::ActivityCounters,
     pub(crate) actions: Vec<Action>,
     /// Error replies that the current command owes to calls that will never be answered.
@@ -301,6 +303,7 @@ impl Records {
             limits,
             semantics: query::semantics(&*store)?,
             oldest_message_ms: 0,
+            tables: tables::Tables::load(&*store)?,
             expiry: requests::NextExpiry::default(),
             key_salts: state::key_salts::KeySalts::load(&*store)?,
             observed: false,

@@ -51,7 +51,7 @@ pub use lists::{ActivityArguments, ListArguments, ProblemsArguments, ServicesArg
 pub use message::MessageArguments;
 pub use node::{DevArguments, DevClock, NodeArguments};
 pub use past::{
-    DebugArguments, ForkArguments, QueryArguments, RecordArguments, ReplayArguments,
+    DebugArguments, ForkArguments, QueryArguments, RecordArguments, ReplayArguments, RowsArguments,
     VerifyArguments,
 };
 pub use quota::{Limit, QuotaArguments, QuotaCommand};
@@ -189,6 +189,9 @@ pub enum Command {
     /// Filter, group or rank instances by their state
     #[command(after_help = past::QUERY_HELP)]
     Query(QueryArguments),
+    /// Print the rows of an actor's table
+    #[command(after_help = past::ROWS_HELP)]
+    Rows(RowsArguments),
     /// Generate a regression test from the history of instances
     #[command(after_help = past::RECORD_HELP)]
     Record(RecordArguments),

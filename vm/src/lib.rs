@@ -23,6 +23,7 @@ pub mod reactive;
 pub mod snapshot;
 pub mod spans;
 pub mod stored;
+pub mod tables;
 mod tasks;
 mod trees;
 pub mod turn;

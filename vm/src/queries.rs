@@ -36,6 +36,7 @@ impl Worker {
                 worker: definition,
                 address,
                 context,
+                tables: Default::default(),
             };
             // A workflow has no state before its start, or while it waits for a slot.
             let has_state =
@@ -116,6 +117,7 @@ impl Worker {
             input: Some([0; 16]),
             cause: None,
             semantics: context.semantics,
+            rows: &crate::tables::NoRows,
         };
         let input = Input::Start {
             config: Data::Undefined,

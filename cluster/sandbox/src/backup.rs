@@ -37,6 +37,8 @@ impl<O: ExternalServices> Sandbox<O> {
         }
         store.commit(self.index).map_err(ShardError::from)?;
         self.shard = Shard::open_with(self.identity, store, engine)?;
+        self.shard
+            .read_foreign_rows(self.settings.foreign_rows.clone());
         Ok(())
     }
 

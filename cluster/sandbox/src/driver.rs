@@ -90,6 +90,7 @@ impl<O: ExternalServices> Sandbox<O> {
         shard.collect_events();
         shard.mock_workers(|to| to.key().is_some());
         shard.use_test_seeds();
+        shard.read_foreign_rows(settings.foreign_rows.clone());
         let limits = ShardLimits {
             turn: settings.limits.clone(),
             chain_hops: settings.chain_hops,

@@ -48,6 +48,8 @@ pub mod run;
 mod services;
 mod settings;
 mod summary;
+#[cfg(test)]
+mod table_tests;
 pub mod testing;
 #[cfg(test)]
 mod tests;

@@ -22,6 +22,8 @@ pub struct Settings {
     pub turns_max: u64,
     /// The [`vm::semantics`] version of the shard.
     pub semantics: Semantics,
+    /// The rows of the instances that are copied from a cluster.
+    pub foreign_rows: Option<cluster::tables::ForeignRows>,
 }
 
 impl Default for Settings {
@@ -34,6 +36,7 @@ impl Default for Settings {
             chain_hops: 100_000,
             turns_max: 1_000_000,
             semantics: vm::semantics::LATEST,
+            foreign_rows: None,
         }
     }
 }

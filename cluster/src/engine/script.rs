@@ -259,6 +259,7 @@ impl Run for ScriptRun {
             input: context.input,
             cause,
             semantics: context.semantics,
+            rows: context.rows,
         };
         let call_error = call_error(&input);
         let (turn, spans) = self.run_turn(input, &context, origin);
@@ -423,6 +424,8 @@ fn add_note(ran: &mut TurnResult, note: vm::Note) {
         }
         vm::Note::Retrying(errors) => remarks.retrying = Some(errors.iter().map(failure).collect()),
         vm::Note::UndeclaredHost(host) => remarks.undeclared_hosts.push(host),
+        vm::Note::Rows(commit) => remarks.commits.push(*commit),
+        vm::Note::NearLimit(warning) => remarks.near_limit = Some(warning),
         vm::Note::AtUpgrade => remarks.is_at_upgrade = true,
         vm::Note::Suspended | vm::Note::Ignored => {}
     }

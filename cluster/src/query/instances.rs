@@ -65,7 +65,7 @@ impl InstanceView {
     #[must_use]
     pub fn restarts_at_ms(&self) -> Option<u64> {
         self.backoff_until_ms
-            .filter(|until_ms| *until_ms < crate::record::UNTIL_CAUGHT_UP)
+            .filter(|until_ms| *until_ms < crate::record::UNTIL_CONVERTED)
     }
 }
 

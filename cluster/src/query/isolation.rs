@@ -169,6 +169,7 @@ pub fn stored_bytes(
         if cursor.data.is_empty() || cursor.instance != key {
             cursor.data.clear();
             bytes += (key.len() + value.len()) as u64;
+            bytes += crate::tables::stored_bytes(reader, record.slot)?;
         }
         let page = next_data(reader, record.slot, &cursor.data)?;
         bytes += page

@@ -101,6 +101,14 @@ pub(crate) fn last_conversion(
 /// Looks up a decoded program.
 pub(super) type Programs<'a> = dyn Fn(ProgramId) -> Result<Option<Arc<Program>>, QueryError> + 'a;
 
+fn blocked(blocker: Blocker) -> Checked {
+    Checked {
+        outcome: Err(blocker),
+        differences: Vec::new(),
+        instructions: 0,
+    }
+}
+
 /// Checks runs against the stored state of their shard.
 pub struct MigrationCheck<'a> {
     /// The state of the shard.
@@ -125,6 +133,8 @@ impl MigrationCheck<'_> {
         view: &InstanceView,
         worker: &Worker,
     ) -> Result<Checked, QueryError> {
+        let record = summary(self.reader, &view.address)?;
+        let rows = crate::tables::TrialRows::new(self.reader, record.as_ref().map(|it| it.slot));
         let context = TurnContext {
             now_ms: self.now_ms,
             seed: [0; 16],
@@ -132,8 +142,17 @@ impl MigrationCheck<'_> {
             input: Some([0; 16]),
             cause: None,
             semantics: super::settings::semantics(self.reader)?,
+            rows: &rows,
         };
-        let record = summary(self.reader, &view.address)?;
+        let old = (self.programs)(view.program)?;
+        let unpacked = old
+            .as_ref()
+            .map(|old| worker.with_maps_of(self.new, old, &context));
+        let unpacked = match unpacked.transpose() {
+            Ok(unpacked) => unpacked.flatten(),
+            Err(reason) => return Ok(blocked(Blocker::Table(reason))),
+        };
+        let worker = unpacked.as_ref().unwrap_or(worker);
         let unconverted = match &record {
             Some(record) => self.unconverted(checker.plan(), record, worker)?,
             None => None,
@@ -158,13 +177,17 @@ impl MigrationCheck<'_> {
                 _ => checked,
             }
         }));
-        let checked = checked.unwrap_or_else(|_| Checked {
-            outcome: Err(Blocker::Failed(
-                "a bug in the check; please report it with the history of this instance".to_owned(),
-            )),
-            differences: Vec::new(),
-            instructions: 0,
-        });
+        let bug = "a bug in the check; please report it with the history of this instance";
+        let mut checked = checked.unwrap_or_else(|_| blocked(Blocker::Failed(bug.to_owned())));
+        if let Ok((moved, _)) = &checked.outcome
+            && let Some(old) = old
+            && let Err(reason) = moved
+                .worker
+                .clone()
+                .redeclare_tables(self.new, worker, &old, &context)
+        {
+            checked.outcome = Err(Blocker::Table(reason));
+        }
         failure.map_or(Ok(checked), Err)
     }
 

@@ -11,6 +11,8 @@ use super::InstanceStatus;
 pub(crate) const UNTIL_RESUMED: u64 = u64::MAX - 1;
 /// The `backoff_until_ms` of a resumed run that still has held inputs, which new ones must not overtake.
 pub(crate) const UNTIL_CAUGHT_UP: u64 = u64::MAX - 2;
+/// The `backoff_until_ms` of an actor that waits for the conversion of a table.
+pub(crate) const UNTIL_CONVERTED: u64 = u64::MAX - 3;
 
 /// The status of an instance as shown to users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -65,7 +67,10 @@ impl DisplayStatus {
         is_paused: bool,
         backoff_until_ms: Option<u64>,
     ) -> DisplayStatus {
-        let backs_off = !matches!(backoff_until_ms, None | Some(UNTIL_CAUGHT_UP));
+        let backs_off = !matches!(
+            backoff_until_ms,
+            None | Some(UNTIL_CAUGHT_UP | UNTIL_CONVERTED)
+        );
         match status {
             InstanceStatus::Running if matches!(backoff_until_ms, Some(UNTIL_RESUMED)) => {
                 DisplayStatus::Suspended

@@ -49,6 +49,19 @@ pub enum Fact {
     Truncated,
     /// The step is no migration: it records the run without its unreachable objects. Since semantics version 8.
     Checkpoint,
+    /// The step has changed a table. Since semantics version 8.
+    Table(TableChange),
+}
+
+/// The commit of a step to a table. What undoes it is stored with the table, and removed with the step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TableChange {
+    /// The version to which it has led.
+    pub version: vm::tables::Version,
+    /// The number of changed rows.
+    pub rows: u64,
+    pub(crate) undo_parts: u32,
+    pub(crate) undo_bytes: u64,
 }
 
 /// A request to a service or worker, or the start of a child.

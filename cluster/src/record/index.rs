@@ -28,10 +28,12 @@ pub enum ProblemKind {
     BadLabel = 71,
     /// The run has written to a host that its manifest does not declare. The code is the host.
     UndeclaredHost = 72,
+    /// The state or a table is near its size limit. The code is that of the limit.
+    NearLimit = 73,
 }
 
 impl ProblemKind {
-    const ALL: [ProblemKind; 9] = [
+    const ALL: [ProblemKind; 10] = [
         Self::BackingOff,
         Self::Failed,
         Self::Suspended,
@@ -41,6 +43,7 @@ impl ProblemKind {
         Self::Deadlocked,
         Self::BadLabel,
         Self::UndeclaredHost,
+        Self::NearLimit,
     ];
 
     /// Returns the kind of problem that every instance with this status has.
@@ -64,6 +67,7 @@ impl ProblemKind {
             Self::Deadlocked => "deadlocked",
             Self::BadLabel => "bad-label",
             Self::UndeclaredHost => "undeclared-host",
+            Self::NearLimit => "near-limit",
         }
     }
 }

@@ -81,6 +81,7 @@ impl Shard {
     }
 
     fn end_command(&mut self) -> Result<(), ShardError> {
+        self.workers.routing.records.tables.check()?;
         self.workers.send_error_replies()?;
         self.workers.arm_lane_timer();
         self.workers.routing.records.trim_messages()

@@ -84,7 +84,7 @@ pub use reactive::{LiveValueView, ReactiveEvent, ReactiveView, SourceView};
 pub use replay::{
     CommandView, ForkInstanceView, ForkMessageView, ForkRequest, ForkView, InstanceAtView,
     MomentRequest, MomentView, PastPage, PastStep, QueryPage, QueryRequest, QueryRowView,
-    RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
+    QueryTable, RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
 };
 pub use runs::{
     EarlyMessage, EarlyMessagePage, MailboxMessage, MailboxPage, RunPage, RunResult, RunView,

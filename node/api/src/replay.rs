@@ -286,8 +286,9 @@ pub struct ForkInstanceView {
     pub result_then: Option<JsonText>,
 }
 
-/// A query over the instances of a worker. Each expression is a function `(s, w) => …`, in which `s` is the outermost
-/// state and `w` has `states`, `key`, `status`, `step`, `failures`, `waiting` and `started`.
+/// A query over the instances of a worker. Each expression is a function `(s, w) => …`, in which `s` is the instance
+/// with its getters, or else the outermost state. `w` has `states`, `key`, `status`, `step`, `steps`, `failures`, `waiting` and
+/// `started`. With `table`, `s` is a row, and `w.row` is its key.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct QueryRequest {
@@ -303,6 +304,15 @@ pub struct QueryRequest {
     /// A numeric expression, returned as each row's `rank` for the client to sort by.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub top: Option<String>,
+    /// A numeric expression to sum, in each group or else over all matches. If set, the response has no rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sum: Option<String>,
+    /// The key of the only instance to read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// The table whose rows to evaluate instead of the states.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<QueryTable>,
     /// The past time at which to evaluate the query, in Unix milliseconds. Default: now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
@@ -314,6 +324,26 @@ pub struct QueryRequest {
     pub cursor: Option<String>,
 }
 
+/// A range of the rows in one table of each instance.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct QueryTable {
+    /// The field that holds the table.
+    pub field: String,
+    /// The index that orders the rows. Default: their keys do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub index: Option<String>,
+    /// The lowest key, or its beginning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<JsonText>,
+    /// The highest key, or its beginning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<JsonText>,
+    /// Whether the highest key comes first.
+    #[serde(default)]
+    pub reverse: bool,
+}
+
 fn rows_default() -> usize {
     100
 }
@@ -323,12 +353,18 @@ fn rows_default() -> usize {
 pub struct QueryPage {
     /// The number of instances scanned for this page.
     pub looked_at: u64,
-    /// The matching instances.
+    /// With `table`: the number of rows scanned.
+    #[serde(default)]
+    pub looked_at_rows: u64,
+    /// The matching instances or rows.
     pub rows: Vec<QueryRowView>,
     /// With `by`: the number of instances in each group, keyed by the group's value as JSON.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub groups: BTreeMap<String, u64>,
-    /// The number of instances for which an expression threw an error.
+    /// With `sum`: the sum in each group. Without `by`, the only group is `null`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sums: BTreeMap<String, f64>,
+    /// The number of instances or rows for which an expression threw an error.
     #[serde(default)]
     pub threw: u64,
     /// The address and error message of the first instance counted in `threw`.
@@ -347,6 +383,9 @@ pub struct QueryPage {
 pub struct QueryRowView {
     /// The instance, as `NAME/KEY`.
     pub instance: String,
+    /// With `table`: the key of the row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<JsonText>,
     /// The value of the `select` expression.
     pub value: JsonText,
     /// The value of the `top` expression.

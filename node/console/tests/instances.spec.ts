@@ -138,4 +138,8 @@ test("a long list loads in pages, and a state query runs on request", async ({ p
   await expect(page.getByRole("row", { name: "Tally/first" })).toContainText("-5000");
   await page.getByRole("button", { name: "Return to live" }).click();
   await expect(page.getByRole("row", { name: "Tally/first" })).toContainText("-6000");
+
+  await page.getByRole("textbox", { name: "Sum" }).fill("s.total * 7");
+  await page.getByRole("button", { name: "Run query" }).click();
+  await expect(page.getByRole("row", { name: "-42" })).toBeVisible();
 });

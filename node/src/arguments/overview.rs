@@ -21,7 +21,7 @@ pub(super) const GROUPS: &Groups = &[
     ("Use workers", "start call send message result watch outbox"),
     (
         "Inspect",
-        "list get logs history problems runs mailbox activity services query trace",
+        "list get logs history problems runs mailbox activity services rows query trace",
     ),
     (
         "Repair runs",

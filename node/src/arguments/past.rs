@@ -55,9 +55,18 @@ Examples:
   troupe query Account --where 's.balance < 0' --at 1d      the same, one day ago
   troupe query Account --select s.owner --top 10 s.balance  owners of the ten highest balances
   troupe query Order --by w.status                          number of orders by status
+  troupe query Order --where 'w.steps.includes(\"ship\")'     orders that wait in the step `ship`
+  troupe query Calendar --table visits --by s.day --sum s.cents   revenue by day, over all calendars
 
-In EXPR, `s` is the outermost state and `w` has states, key, status, step, failures, waiting (the number of pending \
-messages) and started.";
+In EXPR, `s` is the instance with its fields and getters, and s[\"#name\"] is a private field. `w` has states, key, status, \
+step, steps (those in which it waits), failures, waiting (the number of pending messages) and started. With --table, `s` is \
+a row and `w.row` is its key.";
+
+pub(super) const ROWS_HELP: &str = "\
+Examples:
+  troupe rows Calendar/north visits                                     the first rows, by key
+  troupe rows Calendar/north visits --at 1d                             the same, one day ago
+  troupe rows Calendar/north visits --index byDoctor --from kim --to kim   the visits of one doctor";
 
 pub(super) const RECORD_HELP: &str = "\
 Writes NAME.test.js and NAME.story.json for `troupe test`. The test replays the external inputs: client messages, \
@@ -196,11 +205,43 @@ pub struct ForkArguments {
     pub replace: Vec<String>,
 }
 
+/// `troupe rows`
+#[derive(Debug, Args)]
+pub struct RowsArguments {
+    /// Actor, as NAME/KEY
+    pub instance: String,
+    /// Field that holds the table
+    pub table: String,
+    /// Order the rows by this index instead of their keys
+    #[arg(long, value_name = "NAME")]
+    pub index: Option<String>,
+    /// Lowest key or its beginning, as JSON or a plain string
+    #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
+    pub from: Option<String>,
+    /// Highest key or its beginning, as JSON or a plain string
+    #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
+    pub to: Option<String>,
+    /// Begin with the highest key
+    #[arg(long)]
+    pub reverse: bool,
+    /// Maximum number of rows
+    #[arg(long, default_value_t = 100, value_name = "N")]
+    pub limit: usize,
+    /// Print past rows instead of current ones: a timestamp (2026-03-02T14:00:00Z) or a duration ago (1d)
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<String>,
+    #[command(flatten)]
+    pub client: ClientArguments,
+}
+
 /// `troupe query`
 #[derive(Debug, Args)]
 pub struct QueryArguments {
     /// Name of the worker
     pub name: String,
+    /// Evaluate the rows of this table in each instance, so that `s` is a row
+    #[arg(long, value_name = "FIELD")]
+    pub table: Option<String>,
     /// Select only instances for which this JavaScript expression is true, such as 's.balance < 0' (`s` is the state)
     #[arg(long = "where", value_name = "EXPR")]
     pub matches: Option<String>,
@@ -210,6 +251,9 @@ pub struct QueryArguments {
     /// Group the instances by the value of this expression, and print the size of each group
     #[arg(long, value_name = "EXPR", conflicts_with = "top")]
     pub by: Option<String>,
+    /// Sum this numeric expression, in each group or else over all matches
+    #[arg(long, value_name = "EXPR", conflicts_with_all = ["select", "top"])]
+    pub sum: Option<String>,
     /// Select the N instances with the highest value of this numeric expression
     #[arg(long, num_args = 2, value_names = ["N", "EXPR"])]
     pub top: Vec<String>,

@@ -86,6 +86,7 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Debug(arguments) => history::debug::run(arguments)?,
         Command::Fork(arguments) => history::fork::run(arguments)?,
         Command::Query(arguments) => history::query::run(arguments)?,
+        Command::Rows(arguments) => history::query::rows(arguments)?,
         Command::Record(arguments) => history::record::run(arguments)?,
         Command::Trace(arguments) => history::trace::run(arguments)?,
         Command::Watch(arguments) => instances::watch::run(arguments)?,

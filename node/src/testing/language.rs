@@ -49,7 +49,7 @@ pub(super) const COMMANDS: [&str; 41] = [
 ];
 
 /// The names that scripts must import. They are not global, so each import is a placeholder of its own.
-pub(super) const IMPORTED: [&str; 14] = [
+pub(super) const IMPORTED: [&str; 15] = [
     "actor",
     "allMethodsFinished",
     "currentUser",
@@ -62,6 +62,7 @@ pub(super) const IMPORTED: [&str; 14] = [
     "schedule",
     "service",
     "start",
+    "table",
     "upgrade",
     "workflow",
 ];

@@ -223,6 +223,17 @@ def test_list_follows_pages_and_filters(client, env):
     assert keys("Account", since=env.now() + timedelta(hours=1)) == []
 
 
+def test_search_and_aggregate_evaluate_getters_and_refuse_unknown_names(client):
+    prefix = unique()
+    for number in range(3):
+        client.worker("Account", f"{prefix}{number}").handlers.deposit(number + 1)
+    where = f"(s, w) => w.key.startsWith('{prefix}') && s.doubled > 2"
+    assert sorted(it.value for it in client.search("Account", where=where, select="s => s.balance")) == [2, 3]
+    assert client.aggregate("Account", where=where, sum="s => s.doubled") == [troupe.Group(None, 2, 10)]
+    with pytest.raises(troupe.TroupeError, match="tripled"):
+        client.aggregate("Account", where=where, by="s => s.tripled")
+
+
 def test_an_oversized_message_is_rejected(client):
     with pytest.raises(troupe.TroupeError) as caught:
         client.worker("Echo", unique()).start("x" * 9 * 2**20)

@@ -4,6 +4,7 @@
 export { Client, connect, type FailOptions } from "./client/client.js";
 export type { ActorHandle, InstanceHandle, WorkflowHandle } from "./client/instances.js";
 export type { InstanceSummary, LabelRange, LabelValue, ListOptions, Page, PageOptions } from "./client/list.js";
+export type { AggregateOptions, Group, Match, SearchOptions } from "./client/search.js";
 export type { MessageHandle, MessageStatus } from "./client/message.js";
 export type { Output, OutputEvent, OutputOptions } from "./client/output.js";
 export type { Run, RunStatus } from "./client/run.js";

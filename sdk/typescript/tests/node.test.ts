@@ -79,6 +79,15 @@ test("list pages through the matching instances", async () => {
   assert.deepEqual(listed.map(({ key }) => key).sort(), ["list-1", "list-2", "list-3", "list-4"]);
 });
 
+test("search and aggregate evaluate getters, and fail for a name that the worker lacks", async () => {
+  for (const key of upTo(3)) await troupe.worker("Counter", `search-${key}`).handlers.add(key + 1);
+  const scan = { worker: "Counter", where: "(s, w) => w.key.startsWith('search-') && s.doubled > 2" } as const;
+  const found = await collect(troupe.search<number>({ ...scan, select: "s => s.total" }));
+  assert.deepEqual(found.map(it => it.value).sort(), [2, 3]);
+  assert.deepEqual(await troupe.aggregate({ ...scan, sum: "s => s.doubled" }), [{ value: null, count: 2, sum: 10 }]);
+  await assert.rejects(troupe.aggregate({ ...scan, by: "s => s.tripled" }), { code: "E-query-failed", message: /tripled/ });
+});
+
 test("mistakes of a caller name their cause", async () => {
   const untyped = connect({ url: env.url });
   await assert.rejects(untyped.worker("Ordre").start(), { code: "E-unknown-worker", status: 404, hint: /Order/ });

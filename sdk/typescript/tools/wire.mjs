@@ -7,7 +7,7 @@ import { startTroupe } from "../dist/testing/index.js";
 
 const USED = [
   "Accepted", "Erasure", "InstancePage", "InstanceView", "LiveValueView", "MessageView", "OutboxMessage", "Problem",
-  "QueryResultView", "RunResult", "UserTokenView",
+  "QueryPage", "QueryRequest", "QueryResultView", "RunResult", "UserTokenView",
 ];
 
 const [binary, generator] = process.argv.slice(2);

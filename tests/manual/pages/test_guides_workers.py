@@ -243,3 +243,19 @@ test("deposits reach the goal", async () => {
   expect(goal.result).toBe(1000);
 });
 """
+
+
+@covers("docs/guides/tables.md")
+def tables(page: Page) -> None:
+    source = page.take("export const Calendar")
+    page.write("calendar.js", source)
+    page.run("troupe dev calendar.js")
+    page.run("""troupe call Calendar/north book '{"id":"a","doctor":"kim","start":9,"cents":500,"euros":7}'""")
+    page.run("troupe call Calendar/north pay a")
+    assert "500" in page.run_block("troupe rows")
+
+    declaration = re.search(r"visits = table.*", source)
+    assert declaration
+    page.write("converted/calendar.js", source.replace(declaration[0], page.take("revert:")))
+    page.run("troupe deploy converted/calendar.js")
+    assert '"cents":700' in page.run("troupe rows Calendar/north visits")

@@ -224,6 +224,7 @@ pub(crate) fn run_worker([program, other]: [&Program; 2], at: usize, limits: &Li
             input: Some([4; 16]),
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         let mut stored = Worker::decode(&bytes, other, limits).unwrap();
         let done = turn(program, &mut hot, input.clone(), &context);

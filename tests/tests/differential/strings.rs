@@ -82,6 +82,7 @@ fn run(
         input: None,
         cause: None,
         semantics: Semantics::new(semantics),
+        rows: &vm::tables::NoRows,
     };
     let done = turn(program, worker, input, &context);
     assert_eq!(done.outcome, vm::Outcome::Waiting, "seed {seed}");

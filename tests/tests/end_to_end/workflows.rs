@@ -24,6 +24,7 @@ mod rehearsals;
 mod reverts;
 mod stuck;
 mod surprises;
+mod tables;
 mod waiting;
 
 const SHOP: &str =

@@ -99,6 +99,7 @@ pub(crate) fn run(program: &Program) -> Run {
             input: None,
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         let done = turn(program, &mut worker, input, &context);
         for effect in done.effects {

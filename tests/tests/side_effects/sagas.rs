@@ -171,7 +171,7 @@ fn history_of_either_semantics_replays_to_the_same_state() {
         for (step, record) in
             query::history(case.sandbox.state(), &case.root, 0, usize::MAX).unwrap()
         {
-            replay.step(step, &record).unwrap();
+            replay.step(step, &record, &vm::tables::NoRows).unwrap();
         }
         assert_eq!(replay.replayed().first_difference, None);
         assert_eq!(replay.snapshot(), case.view().snapshot);

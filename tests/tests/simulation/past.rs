@@ -104,7 +104,7 @@ impl Past {
                     let bytes = query::installed_program(store, *program).unwrap();
                     replay.add_program(*program, &bytes.unwrap()).unwrap();
                 }
-                replay.step(*at, record).unwrap();
+                replay.step(*at, record, &vm::tables::NoRows).unwrap();
                 *done = *at;
             }
             assert_eq!(replay.replayed().first_difference, None, "{address}");

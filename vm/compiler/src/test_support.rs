@@ -30,6 +30,7 @@ pub(crate) fn turn_context(now_ms: u64, limits: &Limits) -> TurnContext<'_> {
         input: Some([4; 16]),
         cause: None,
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     }
 }
 

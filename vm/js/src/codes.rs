@@ -96,6 +96,8 @@ codes! {
     IN_DOUBT = "E0362" "the outcome of a request is unknown";
     REPEATED_STEP = "E0363" "a step name is used twice";
     CHANGED_RETRY = "E0364" "a retry makes another request";
+    BAD_TABLE = "E0370" "invalid use of a table";
+    UNREADABLE_ROWS = "E0371" "the rows of a table are not available";
     CYCLE_OF_CALLS = "E0380" "runs wait for each other";
 
     LIMIT_INSTRUCTIONS = "E0401" "instruction limit exceeded";
@@ -111,6 +113,7 @@ codes! {
     LIMIT_COMMANDS = "E0411" "command tree too large or too deep";
     LIMIT_REGEX = "E0412" "regular expression step limit exceeded";
     LIMIT_WAITS = "E0413" "too many open waits";
+    LIMIT_TABLE = "E0414" "table, row or key too large";
     LIMIT_MODULES = "E0420" "too many files in one program";
     LIMIT_ALL_SOURCES = "E0421" "program source too large";
 
@@ -162,6 +165,12 @@ pub const NO_REPLY: &str = "E-no-reply";
 
 /// The code of the error that ends a call whose request the runtime has recalled.
 pub const RECALLED: &str = "E-recalled";
+
+/// Returns whether a code is that of a limit.
+#[must_use]
+pub fn is_limit(code: &str) -> bool {
+    (LIMIT_INSTRUCTIONS.code..=LIMIT_SOURCES.code).contains(&code)
+}
 
 #[cfg(test)]
 mod tests {

@@ -113,5 +113,9 @@ predicates! {
         supersedes_migrations,
         /// A schedule stays paused while its worker is undeployed, so that a rollback does not start it.
         keeps_paused_schedules,
+        /// An actor can have tables.
+        has_tables,
+        /// An instance near a size limit is a problem, and a limit that a method exceeds is a bug for the worker that calls it.
+        announces_limits,
     }
 }

@@ -9,6 +9,7 @@ export { saga } from "./sagas.ts";
 export { schedule } from "./schedules.ts";
 export { matchesSecret } from "./secrets.ts";
 export { forEach, step } from "./steps.ts";
+export { table } from "./tables.ts";
 export { upgrade } from "./upgrade.ts";
 export { actor, allMethodsFinished, workflow } from "./workers.ts";
 

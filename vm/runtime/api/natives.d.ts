@@ -115,6 +115,23 @@ interface Scheduler {
   /** Returns the idempotency key that a receiver sees for the name of a key. */
   (operation: "keyText", key: string): string;
 
+  /** Creates a table. `vm/src/tables/operations.rs` implements the operations on tables, also for getters and migrations. */
+  (operation: "table.create", prototype: object, layout: string, migrate: unknown, revert: unknown): object;
+  /** Returns the number of rows, or a number that changes with every write. */
+  (operation: "table.size" | "table.digest", table: object): number;
+  (operation: "table.has" | "table.delete", table: object, key: unknown): boolean;
+  /** Returns a row, frozen or as a mutable copy. */
+  (operation: "table.get" | "table.copy", table: object, key: unknown): object | undefined;
+  /** Returns whether the row under a key equals this one. */
+  (operation: "table.holds", table: object, key: unknown, row: unknown): boolean;
+  (operation: "table.set", table: object, key: unknown, row: unknown): void;
+  (operation: "table.clear", table: object): void;
+  /** Throws. It runs while a message is copied, when other operations are not available. */
+  (operation: "table.toJSON", table: object): never;
+  (operation: "table.range", table: object, index: string | undefined, options: object): unknown[];
+  /** Returns some keys after the given one, each followed by its row. Only an empty result marks the end. */
+  (operation: "table.page", table: object, after: unknown, limit: number): unknown[];
+
   /** Converts a duration to milliseconds. `role` names it in an error. */
   (operation: "duration", role: string, value: unknown): number;
   /** Returns the first time after `after` that a cron expression matches. */

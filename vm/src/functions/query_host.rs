@@ -3,6 +3,7 @@
 use super::call_isolated;
 use crate::program::Program;
 use crate::reactive::{copy_value, keeps_values_intact};
+use crate::tables::{Access, OPERATION_PREFIX, Rows, Session};
 use js::codes;
 use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
@@ -39,12 +40,15 @@ pub struct QueryContext<'a> {
     pub limits: &'a Limits,
     /// The semantics version in effect.
     pub semantics: Semantics,
+    /// The stored rows of the run's tables.
+    pub rows: &'a dyn Rows,
 }
 
 pub(crate) struct QueryHost<'a> {
     pub(crate) worker: &'a crate::program::WorkerDefinition,
     pub(crate) address: &'a Address,
     pub(crate) context: &'a QueryContext<'a>,
+    pub(crate) tables: std::cell::RefCell<Session>,
 }
 
 /// The code that a query runs.
@@ -128,10 +132,31 @@ impl<'p> Host<'p> for QueryHost<'_> {
         if !self.context.semantics.has_live_values() || !keeps_values_intact(machine) {
             return self.ambient(machine, name);
         }
+        if let Some(name) = name
+            .as_ascii()
+            .and_then(|it| it.strip_prefix(OPERATION_PREFIX))
+        {
+            return Session::run(
+                &self.tables,
+                machine,
+                self.context.rows,
+                Access::Read,
+                name,
+                arguments,
+            );
+        }
         let which = arguments.first().and_then(Value::as_text);
         let message = match name.as_ascii() {
             Some("address") if which.is_some_and(|which| *which == *"self") => {
                 return Ok(machine.value(Data::from(self.address.clone())));
+            }
+            // The runtime gives a code to the error for a wrong argument.
+            Some("setCode")
+                if self.context.semantics.has_tables()
+                    && let [Value::Node(error), Value::Text(code)] = arguments =>
+            {
+                machine.set_error_code(*error, &code.to_string_lossy());
+                return Ok(Value::Undefined);
             }
             Some("user") => {
                 "`currentUser` is not available in a getter or query, whose value all readers share; use a query with \

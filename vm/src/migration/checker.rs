@@ -114,8 +114,8 @@ impl<'a> Checker<'a> {
         if is_final {
             return as_planned(planned);
         }
-        let past = history()
-            .and_then(|steps| past_of(steps, (self.programs.0, worker), plan, context.limits));
+        let past =
+            history().and_then(|steps| past_of(steps, (self.programs.0, worker), plan, context));
         let known = past
             .as_ref()
             .map(|(past, _)| past)

@@ -7,7 +7,6 @@ use crate::protocol::{Cause, Input, Outcome, TurnContext};
 use crate::tasks::Tasks;
 use crate::tasks::migration::{INSTRUCTIONS_MAX, Past, RunState, TaskPlan};
 use crate::worker::Worker;
-use js::limits::Limits;
 use js::semantics::Semantics;
 
 /// One step in the history of a run.
@@ -72,8 +71,9 @@ pub(super) fn past_of(
     steps: Vec<PastStep>,
     (old, present): (&Program, &Worker),
     plan: &TaskPlan,
-    limits: &Limits,
+    now: &TurnContext<'_>,
 ) -> Result<(Past, u64), NoHistory> {
+    let TurnContext { limits, rows, .. } = *now;
     if present.tasks.as_deref().is_some_and(is_divided) {
         return Err(NoHistory::Divided);
     }
@@ -105,6 +105,7 @@ pub(super) fn past_of(
                     input: Some(id),
                     cause,
                     semantics,
+                    rows,
                 },
             ),
         };
@@ -115,12 +116,8 @@ pub(super) fn past_of(
             core: worker.core.clone(),
             tasks: worker.tasks.clone(),
         };
-        if program.hash() == old.hash()
-            && before
-                .tasks
-                .as_deref()
-                .is_some_and(|tasks| !is_divided(tasks) && plan.needs_no_replay(old, tasks))
-        {
+        let is_checkpoint = |tasks| !is_divided(tasks) && plan.needs_no_replay(old, tasks);
+        if program.hash() == old.hash() && before.tasks.as_deref().is_some_and(is_checkpoint) {
             past.set_checkpoint(before.clone());
         }
         let turn = crate::turn::turn(program, worker, input.clone(), &context);

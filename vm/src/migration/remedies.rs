@@ -160,7 +160,7 @@ pub fn source_remedy(blocker: &Blocker) -> &'static str {
         Blocker::Field(_) => {
             "give the field an initializer instead, or raise the option `version`, and set the field in `migrate`"
         }
-        Blocker::Failed(_) => "then deploy again",
+        Blocker::Failed(_) | Blocker::Table(_) => "then deploy again",
         Blocker::Form(..) => {
             "deploy it under a new name, or keep only its state with `troupe deploy --restart`"
         }

@@ -52,6 +52,21 @@ impl ErrorOrigin {
         }
     }
 
+    /// Returns the reply of a method that has failed in this way.
+    #[must_use]
+    pub fn reply(&self, code: &str, message: &str) -> Data {
+        let mut properties = PropertyTable::default();
+        properties.insert("message".into(), Data::text(message));
+        properties.insert("code".into(), Data::text(code));
+        // An error with a value is a definite outcome.
+        properties.insert(
+            "value".into(),
+            Data::object(properties.clone()).unwrap_or_default(),
+        );
+        self.add_to(&mut properties);
+        Data::error(js::data::ErrorKind::Error, properties).unwrap_or_default()
+    }
+
     pub(crate) fn add_to(&self, properties: &mut PropertyTable<Data>) {
         let frames = Data::array(self.stack.iter().map(frame_data).collect());
         let origin = Data::object_from([

@@ -107,6 +107,8 @@ pub struct TurnContext<'a> {
     pub cause: Option<Cause>,
     /// The [semantics version](js::semantics) in effect.
     pub semantics: Semantics,
+    /// The stored rows of the run's tables.
+    pub rows: &'a dyn crate::tables::Rows,
 }
 
 impl<'a> TurnContext<'a> {
@@ -372,6 +374,10 @@ pub enum Note {
     Unaccepted,
     /// A write has succeeded at this host, which the manifest does not declare.
     UndeclaredHost(String),
+    /// The turn has changed a table. The host must store this if it keeps the turn's heap.
+    Rows(Box<crate::tables::Commit>),
+    /// The state has come near its size limit, or is no longer near it.
+    NearLimit(Option<String>),
 }
 
 /// The resources that a turn used.

@@ -153,7 +153,7 @@ impl Copier<'_> {
         match node.class {
             _ if id.is_marked() || (id.index() as usize) < INTRINSICS_MAX => false,
             Object | Array | Arguments | Error | Primitive | Date | RegExp | Frozen => true,
-            Map | Set | WeakMap | WeakSet | ArrayBuffer | TypedArray | DataView => true,
+            Table | Map | Set | WeakMap | WeakSet | ArrayBuffer | TypedArray | DataView => true,
             Symbol => node.word == symbol::IS_REGISTERED || !self.is_shared(id),
             Promise => node.word != promise::PENDING,
             // Such as a `remote` stub.

@@ -85,6 +85,28 @@ impl Tasks {
         self.node(id)?.slot(at).as_node()
     }
 
+    /// Returns the names of the steps in which the run waits.
+    pub(crate) fn waiting_steps(&self, program: &Program) -> std::collections::BTreeSet<String> {
+        let property =
+            |id: HeapId, name: &str| Some(&self.node(id)?.properties.get(&name.into())?.value);
+        let innermost = self
+            .chains(program)
+            .into_iter()
+            .filter_map(|it| self.field(it.terms?, wait::SCOPE));
+        let scopes = innermost.flat_map(|first| {
+            std::iter::successors(Some(first), |id| {
+                self.field(*id, js::image::layout::scope::PARENT)
+                    .filter(|it| it.index() < id.index())
+            })
+        });
+        let names = scopes.filter_map(|id| {
+            let task = self.field(id, js::image::layout::scope::TASK)?;
+            let name = property(property(task, "step")?.as_node()?, "name")?.as_text()?;
+            (!name.is_empty()).then(|| name.to_string_lossy())
+        });
+        names.collect()
+    }
+
     pub(crate) fn chains(&self, program: &Program) -> Vec<Chain> {
         let (table, code) = (self.table(), program.code());
         let of_promise = |waits_for: String, id: HeapId, offset: Option<u32>| Chain {

@@ -10,6 +10,19 @@ use js::image::HeapNode;
 use js::image::layout::coroutine;
 
 impl Worker {
+    /// Returns a copy of a private field of the instance. Its name begins with `#`.
+    pub fn private_field(&self, name: &str) -> Option<Data> {
+        let tasks = self.tasks.as_deref()?;
+        let field = tasks.node(tasks.root)?.properties.iter().find(|entry| {
+            let key = entry.key.reference().and_then(|id| tasks.node(id));
+            let description =
+                key.and_then(|it| it.slot(js::image::layout::symbol::DESCRIPTION).as_text());
+            js::image::Key::of_entry(&entry.key).is_private()
+                && description.is_some_and(|it| *it == *name)
+        });
+        Some(tasks.view(&field?.value))
+    }
+
     /// Returns up to 100 waits of an async or class worker, or `None` for a command tree.
     pub fn stacks(&self, program: &Program) -> Option<Vec<WaitingStack>> {
         if !program.definition(self.core.definition)?.is_async() {

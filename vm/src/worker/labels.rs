@@ -30,11 +30,13 @@ impl Worker {
             now_ms: 0,
             limits,
             semantics,
+            rows: &crate::tables::NoRows,
         };
         let host = QueryHost {
             worker,
             address: &self.core.identity.address,
             context: &context,
+            tables: Default::default(),
         };
         let mut partial = None;
         // A function that fails here gets a copy, in which for example a BigInt is a string and so a valid label.

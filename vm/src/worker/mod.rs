@@ -12,6 +12,7 @@ mod open_calls;
 mod open_waits;
 mod records;
 mod spans;
+mod tables;
 mod unresolved;
 
 use std::collections::BTreeSet;
@@ -33,6 +34,7 @@ pub use crate::protocol::{
 pub use crate::tasks::inspect::{HeapSize, WaitingCall, WaitingStack};
 pub use open_waits::WaitSummary;
 pub use records::{Changes, Records};
+pub use tables::Redeclared;
 
 /// The reason why a run cannot be created.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

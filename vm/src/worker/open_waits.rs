@@ -19,6 +19,14 @@ pub struct WaitSummary {
 }
 
 impl Worker {
+    /// Returns the names of the steps in which the run waits.
+    pub fn waiting_steps(&self, program: &Program) -> Vec<String> {
+        self.tasks
+            .iter()
+            .flat_map(|it| it.waiting_steps(program))
+            .collect()
+    }
+
     /// Returns the run's first 100 open waits.
     pub fn open_waits(&self, program: &Program) -> Vec<WaitSummary> {
         if let Some(stacks) = self.stacks(program) {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Worker;
 use crate::program::Program;
+use crate::tables::{PageRequest, Rows};
 use crate::tasks::Tasks;
 use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
@@ -224,6 +225,31 @@ impl Worker {
         }
         records.add_heap(tasks, roots, choices);
         records
+    }
+
+    /// Adds the records in the first and the last rows of the run's tables, as far as they can be read.
+    pub fn add_row_records(
+        &self,
+        records: &mut Records,
+        rows: &dyn Rows,
+        choices: &BTreeSet<String>,
+    ) {
+        const SAMPLED_ROWS: usize = 32;
+        for (name, _) in self.tables() {
+            for is_reversed in [false, true] {
+                let request = PageRequest {
+                    is_reversed,
+                    limit: SAMPLED_ROWS,
+                    ..PageRequest::default()
+                };
+                let entries = self
+                    .page_of_table(&name, rows, &request)
+                    .unwrap_or_default();
+                for value in entries.iter().filter_map(|it| it.row.value().ok()) {
+                    records.add_data(&value, choices);
+                }
+            }
+        }
     }
 
     /// Returns the names of the top-level variables of the script's own files whose data the run has changed.

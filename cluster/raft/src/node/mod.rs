@@ -436,14 +436,14 @@ impl Groups {
         Some(all)
     }
 
-    /// Returns the unresolved side effects by worker and kind in the shards that this node leads. Each instance counts
+    /// Returns the instances with a kind of problem by worker and code in the shards that this node leads. An instance counts
     /// once per line.
     #[must_use]
-    pub fn unresolved(&self) -> BTreeMap<(Address, String), u64> {
+    pub fn problem_counts(&self, kind: ProblemKind) -> BTreeMap<(Address, String), u64> {
         let mut all = BTreeMap::new();
         for reader in readers(&self.router().led()) {
             for (group, size) in query::overview::problem_sizes(&*reader).unwrap_or_default() {
-                if group.kind == ProblemKind::Unresolved {
+                if group.kind == kind {
                     *all.entry((group.worker, group.code)).or_default() += size;
                 }
             }

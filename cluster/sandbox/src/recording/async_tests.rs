@@ -123,7 +123,14 @@ fn a_trace_has_the_statements_variables_and_stacks_of_a_turn() {
     let recording = recorded(&till);
     let trace = |at: usize, statement| {
         let (worker, _) = midway(&till, &recording, at);
-        trace_step(&till, Some(worker), &recording.steps[at], statement).unwrap()
+        trace_step(
+            &till,
+            Some(worker),
+            &recording.steps[at],
+            statement,
+            &vm::tables::NoRows,
+        )
+        .unwrap()
     };
     let lines = |trace: &StepTrace| {
         trace

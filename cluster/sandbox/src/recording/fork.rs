@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use cluster::tables::ForeignRows;
 use std::sync::atomic::AtomicBool;
 
 use cluster::shard::GENERATED_KEY_PREFIX;
@@ -47,6 +49,8 @@ pub struct ForkSetup {
     pub is_live: bool,
     /// The time until which history is known. If it is set, the fork stops there, so that the two can be compared.
     pub history_until_ms: Option<u64>,
+    /// The rows of the loaded instances.
+    pub rows: Option<ForeignRows>,
     /// Set by the caller to abort the fork.
     pub is_aborted: Arc<AtomicBool>,
 }
@@ -205,7 +209,7 @@ impl ForkSetup {
             forked
                 .then
                 .instances
-                .push(replay_history(loaded, &mut steps)?);
+                .push(replay_history(loaded, &mut steps, self.rows.as_ref())?);
         }
         steps.sort_by_key(|step| step.time);
         for step in &steps {
@@ -235,6 +239,7 @@ impl ForkSetup {
     /// Creates a simulation with all instances in their state at the fork point.
     pub(super) fn simulation(&self, recording: &Recording) -> Result<Simulation, RecordingError> {
         let (mut sandbox, runs) = sandbox(self.runs(recording), self.at_ms)?;
+        sandbox.shard.read_foreign_rows(self.rows.clone());
         let names: BTreeSet<String> = self.names.keys().cloned().collect();
         sandbox.services_mut().http_response = self.reply_overrides.get("Http").cloned();
         self.restore(&mut sandbox)?;
@@ -432,9 +437,13 @@ impl ForkSetup {
 fn replay_history(
     loaded: &ForkedInstance,
     steps: &mut Vec<Step>,
+    rows: Option<&ForeignRows>,
 ) -> Result<FinalState, RecordingError> {
     let programs = |_: &Step, _: &str| Some(Arc::clone(&loaded.program));
     let mut replay = Replay::new(&programs);
+    if let Some(rows) = rows {
+        replay.rows = &**rows;
+    }
     if let Some(worker) = &loaded.worker {
         replay.resume(&loaded.instance, &loaded.program, worker.clone());
     }

@@ -105,6 +105,7 @@ impl RunInProgress {
             input: Some(step.id.0),
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         let checked = Checker::new((&old, program), &plan).check(
             &worker,

@@ -72,6 +72,7 @@ fn restart(worker: &Worker, program: &Program, step: &Step, counts: Counts) -> O
         input: Some(step.id.0),
         cause: None,
         semantics: step.semantics_for(program),
+        rows: &vm::tables::NoRows,
     };
     let input = vm::Input::Restart {
         config: worker.config().clone(),

@@ -247,6 +247,7 @@ impl MigrationCheck<'_> {
             input: Some(step.id.0),
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         let mut is_left_out = false;
         let mut history = || {

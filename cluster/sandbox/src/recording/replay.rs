@@ -30,6 +30,7 @@ pub struct Replay<'a> {
     /// The recorded scripts, from which a run that was recorded midway is migrated.
     scripts: &'a [Script],
     limits: Limits,
+    pub(super) rows: &'a dyn vm::tables::Rows,
     actors: BTreeMap<String, ReplayedInstance>,
 }
 
@@ -64,6 +65,7 @@ impl<'a> Replay<'a> {
             programs,
             scripts: &[],
             limits: Limits::default(),
+            rows: &vm::tables::NoRows,
             actors: BTreeMap::new(),
         }
     }
@@ -125,7 +127,7 @@ impl<'a> Replay<'a> {
             actor.status = Status::Killed;
             return Ok(actor.without_turn(Outcome::Killed));
         };
-        Ok(actor.turn(input, step, &self.limits))
+        Ok(actor.turn(input, step, &self.limits, self.rows))
     }
 
     fn start(&self, step: &Step, worker: &str) -> Result<ReplayedInstance, RecordingError> {
@@ -229,7 +231,13 @@ impl ReplayedInstance {
         }
     }
 
-    fn turn(&mut self, input: vm::Input, step: &Step, limits: &Limits) -> StepResult {
+    fn turn(
+        &mut self,
+        input: vm::Input,
+        step: &Step,
+        limits: &Limits,
+        rows: &dyn vm::tables::Rows,
+    ) -> StepResult {
         let context = TurnContext {
             now_ms: step.time,
             seed: step.seed.0,
@@ -237,6 +245,7 @@ impl ReplayedInstance {
             input: Some(step.id.0),
             cause: None,
             semantics: step.semantics_for(&self.program),
+            rows,
         };
         let before = self.worker.clone();
         if let vm::Input::Timer { timer } = &input {

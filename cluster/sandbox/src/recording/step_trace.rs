@@ -66,6 +66,7 @@ pub fn trace_step(
     before: Option<Worker>,
     step: &Step,
     statement: Option<usize>,
+    rows: &dyn vm::tables::Rows,
 ) -> Result<StepTrace, RecordingError> {
     let mut worker = worker_before(program, before, step)?;
     let is_first = matches!(step.input, Input::Start { .. } | Input::Restart { .. });
@@ -95,6 +96,7 @@ pub fn trace_step(
         input: Some(step.id.0),
         cause: None,
         semantics: step.semantics_for(program),
+        rows,
     };
     let shown = vm::turn_stepped(program, &mut worker, vm_input, &context, statement);
     let mut sent = sent(program, &worker, &shown, step.time);

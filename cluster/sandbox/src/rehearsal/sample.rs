@@ -256,14 +256,26 @@ impl SampleRequest {
             timers.drain(TIMERS_MAX / 2..timers.len() - TIMERS_MAX / 2);
         }
         Ok(Some(SampledInstance {
-            features: self.features(&run, &program, !timers.is_empty()),
+            features: self.features(reader, &run, &program, !timers.is_empty()),
             view,
             timers,
         }))
     }
 
-    fn features(&self, run: &Worker, program: &Program, has_timers: bool) -> BTreeSet<Feature> {
-        let Records { shapes, choices } = run.records(program, &self.choices);
+    fn features(
+        &self,
+        reader: &dyn StateRead,
+        run: &Worker,
+        program: &Program,
+        has_timers: bool,
+    ) -> BTreeSet<Feature> {
+        let mut records = run.records(program, &self.choices);
+        run.add_row_records(
+            &mut records,
+            &cluster::tables::PastRows::new(reader),
+            &self.choices,
+        );
+        let Records { shapes, choices } = records;
         let wait = run
             .waits_at(program)
             .map(|(file, at)| (&file.name, at.line));

@@ -232,12 +232,18 @@ impl Worlds {
                     reset.remove(at);
                 }
             }
+            let mut records = run.records(program, &self.director.choices);
+            run.add_row_records(
+                &mut records,
+                &self.mixed.shard.rows(),
+                &self.director.choices,
+            );
             self.holders.push(Holder {
                 reset,
                 kept,
                 is_moved: scripts.is_new(view.program)
                     || scripts.change.loops.contains(address.name()),
-                records: run.records(program, &self.director.choices),
+                records,
                 program: view.program,
                 address,
             });
@@ -337,11 +343,13 @@ impl Worlds {
         let Some((view, run)) = self.run_of(world, address)? else {
             return Ok(Vec::new());
         };
+        let rows = world.shard.rows();
         let context = QueryContext {
             reader: QueryReader::Worker,
             now_ms: world.shard_ms(),
             limits: &world.settings.limits,
             semantics: world.settings.semantics,
+            rows: &rows,
         };
         self.director.read(&run, view.program, &context);
         let program = self.director.program(view.program);

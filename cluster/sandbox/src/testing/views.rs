@@ -56,6 +56,7 @@ impl TestWorker {
             run: [0; 16],
         };
         let run = run.or_else(|| Worker::new(&self.program, worker, identity).ok());
+        let rows = running.map(|it| it.sandbox.shard.rows());
         let context = QueryContext {
             reader: QueryReader::Client,
             now_ms: match running {
@@ -64,6 +65,9 @@ impl TestWorker {
             },
             limits: &self.limits,
             semantics: vm::semantics::LATEST,
+            rows: rows
+                .as_ref()
+                .map_or(&vm::tables::NoRows, |it| it as &dyn vm::tables::Rows),
         };
         let result =
             run.and_then(|it| it.query(&self.program, (query, arguments), &context, &mut 0));

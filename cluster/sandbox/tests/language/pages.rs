@@ -137,6 +137,18 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
         "needs a manifest; covered by the tests of projects",
     ),
     ("E0208", "the reserved names change with each version"),
+    (
+        "E0370",
+        "cases have no store; covered by the tests of tables",
+    ),
+    (
+        "E0371",
+        "cases have no store; covered by the tests of tables",
+    ),
+    (
+        "E0414",
+        "cases have no store; covered by the tests of tables",
+    ),
     ("E0380", "a node searches for deadlocks"),
     ("E0311", "a shard routes each message to an instance"),
     ("E0312", "a shard never delivers to an ended run"),

@@ -230,6 +230,7 @@ pub(crate) fn run_under(
             input: None,
             cause: None,
             semantics,
+            rows: &vm::tables::NoRows,
         },
     )
 }

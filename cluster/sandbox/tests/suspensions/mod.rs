@@ -174,7 +174,7 @@ impl Case {
                     .unwrap();
                 replay.add_program(program, &bytes).unwrap();
             }
-            replay.step(number, &step).unwrap();
+            replay.step(number, &step, &vm::tables::NoRows).unwrap();
         }
         assert_eq!(replay.replayed().first_difference, None);
         assert_eq!(replay.snapshot(), self.view().snapshot);

@@ -38,23 +38,35 @@ impl Migration for ScriptMigration {
             input: context.input,
             cause: None,
             semantics: context.semantics,
+            rows: context.rows,
         };
         let programs = (&*run.program, &*self.program);
         let unconverted = unconverted.map(|snapshot| super::run(&self.program, snapshot));
         let unconverted = unconverted.transpose()?;
         let unconverted = unconverted.as_ref();
         let verdict = verdict.map_or(Ok(Verdict::Planned), Verdict::decode);
-        let moved = verdict.and_then(|verdict| {
-            verdict.apply(programs, &self.plan, &run.worker, unconverted, &context)
-        });
+        let unpacked = run
+            .worker
+            .with_maps_of(&self.program, &run.program, &context)?;
+        let worker = unpacked.as_ref().unwrap_or(&run.worker);
+        let moved = verdict
+            .and_then(|verdict| verdict.apply(programs, &self.plan, worker, unconverted, &context));
         let mut moved = moved.map_err(|error| error.to_string())?;
+        let tables =
+            (moved.worker).redeclare_tables(&self.program, &run.worker, &run.program, &context)?;
         Ok(MigratedRun {
+            commits: tables.commits,
             spans: moved.worker.inherit_spans(&run.worker, context.now_ms),
             run: Box::new(ScriptRun::new(&self.program, moved.worker)),
             effects: moved.effects.into_iter().map(effect).collect(),
             is_converted: moved.is_converted,
-            notes: moved.fields.iter().map(ToString::to_string).collect(),
-            instructions: moved.used.instructions,
+            notes: moved
+                .fields
+                .iter()
+                .map(ToString::to_string)
+                .chain(tables.notes)
+                .collect(),
+            instructions: moved.used.instructions + tables.instructions,
         })
     }
 

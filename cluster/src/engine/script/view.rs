@@ -95,6 +95,11 @@ impl<'a> RunView<'a> {
         self.read(|_, worker| worker.schedule_signature(name))
     }
 
+    /// Returns the tables in the heap, or `None` if the run has no heap.
+    pub(crate) fn held_tables(self) -> Option<Vec<vm::tables::Table>> {
+        self.read(|_, worker| worker.held_tables())
+    }
+
     pub(crate) fn undoes(self) -> bool {
         self.read(|_, worker| worker.undoes())
     }
@@ -109,6 +114,11 @@ impl<'a> RunView<'a> {
 
     pub(crate) fn is_workflow(self) -> bool {
         self.read(|program, worker| worker.is_workflow(program))
+    }
+
+    /// Returns whether the run is an actor or a workflow.
+    pub(crate) fn has_methods(self) -> bool {
+        self.read(|program, worker| worker.is_workflow(program) || program.is_actor(worker.name()))
     }
 
     pub(crate) fn is_deleted(self) -> bool {

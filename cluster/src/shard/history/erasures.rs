@@ -131,7 +131,11 @@ impl Workers {
                 erased.steps += 1;
             }
             records.remove_leading_frame(record);
-            is_done = record.history_first > steps.last;
+            // A retired table has rows that the actor has deleted.
+            let is_retired =
+                |it: &crate::tables::Listing| matches!(it, crate::tables::Listing::Retired { .. });
+            is_done = record.history_first > steps.last
+                && records.remove_tables(record.slot, is_retired)?;
         }
         self.cache.put(handle, instance);
         Ok(is_done)

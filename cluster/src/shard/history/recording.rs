@@ -12,19 +12,22 @@ use crate::hash::linked;
 use crate::keys::{self, decode, step};
 use crate::limits::{INPUT_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::message::{Body, Message};
-use crate::record::Meta;
 use crate::record::{
     AddressHash, DeadLetter, Failure, HistoryRecord, InstanceRecord, MessageFate, MessageRecord,
     OutputRecord, ReplyRecord, StepDetails, StoredMessage, TurnInput, TurnOutcome,
 };
+use crate::record::{Fact, Meta};
 use crate::shard::history::frames::remove_frame;
 use crate::shard::runs::stored_input::restore_input;
 use crate::shard::state::cache::Instance;
+use crate::shard::tables::remove_undo;
 use crate::shard::turns::effects::EffectsSummary;
 use crate::shard::turns::events::Event;
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
+use crate::tables::{self, TableRecord};
+use vm::tables::TableId;
 
 /// The number of emitted values between two sweeps for expired output.
 const OUTPUT_SWEEP_EVERY: u64 = 64;
@@ -450,6 +453,11 @@ pub(in crate::shard) fn remove_oldest_step(
     if let Some(bytes) = store.get(&key)? {
         let (history, _) = step(&key, &bytes)?;
         restore_input(record, &history);
+        for fact in &history.details.facts {
+            if let Fact::Table(change) = fact {
+                remove_undo(store, meta, change)?;
+            }
+        }
         if let TurnInput::Migrated { .. } = history.input {
             store.delete(&keys::frame(record.slot, number.saturating_sub(1)));
         }
@@ -463,4 +471,27 @@ pub(in crate::shard) fn remove_oldest_step(
         store.delete(&key);
     }
     Ok(())
+}
+
+/// The size of a table's undos above which the oldest steps are removed, and the most that one turn removes.
+const UNDO_BYTES_MAX: u64 = 64 << 20;
+const PRUNED_STEPS_MAX: usize = 256;
+
+impl Records {
+    /// Removes the oldest steps while the undos of a table are too large, and returns its record.
+    pub(in crate::shard) fn prune_undos(
+        &mut self,
+        instance: &mut InstanceRecord,
+        table: TableId,
+    ) -> Result<TableRecord, ShardError> {
+        let mut record = tables::record(&*self.store, table)?.unwrap_or_default();
+        for _ in 0..PRUNED_STEPS_MAX {
+            if record.undo_bytes <= UNDO_BYTES_MAX || instance.history_first + 1 >= instance.step {
+                break;
+            }
+            remove_oldest_step(&mut *self.store, &mut self.meta, instance)?;
+            record = tables::record(&*self.store, table)?.unwrap_or_default();
+        }
+        Ok(record)
+    }
 }

@@ -138,6 +138,9 @@ impl Workers {
         if budget > 0 {
             budget -= records.remove_replies(record, records.now_ms, budget)?;
         }
+        if budget > 0 && !records.remove_tables(record.slot, |_| true)? {
+            budget = 0;
+        }
         match budget {
             0 => self.cache.put(handle, instance),
             _ => self.remove_instance(handle, &instance)?,
@@ -172,6 +175,7 @@ impl Workers {
         instance: &Instance,
     ) -> Result<(), ShardError> {
         self.routing.end_round(&instance.record)?;
+        self.routing.remove_all_tables(instance.record.slot)?;
         if self.routing.is_indexed_function(&instance.record)? {
             self.routing.records.unindex_sources(instance.record.slot)?;
         }

@@ -530,11 +530,13 @@ impl Records {
 
     /// Computes a part of a run. A panic becomes an error, because it would otherwise stop the shard on every node.
     fn read_part(&mut self, run: &dyn Run, part: &Part) -> Body {
+        let rows = self.rows();
         let context = QueryContext {
             reader: QueryReader::Worker,
             now_ms: self.now_ms,
             limits: &self.limits.turn,
             semantics: self.semantics,
+            rows: &rows,
         };
         let mut spent = 0;
         let read = catch_unwind(AssertUnwindSafe(|| {

@@ -78,7 +78,12 @@ impl Workers {
                 let is_reply = matches!(trigger.input, TurnInput::Reply { .. });
                 let restarts = Workers::backoff_ms(program, instance, trigger).is_some()
                     && !self.is_fatal(program, instance, &thrown);
-                if !(is_reply && restarts) {
+                if !(is_reply && restarts
+                    || self
+                        .routing
+                        .records
+                        .report_limit(instance, trigger, &thrown))
+                {
                     self.routing
                         .records
                         .reject_input(instance, trigger, &thrown)?;
@@ -193,6 +198,60 @@ impl Workers {
 }
 
 impl Records {
+    /// Returns whether `after_turn` takes a run that restarts back to its state before a turn that has counted.
+    pub(in crate::shard) fn undoes_failed_turn(
+        &self,
+        program: &Arc<dyn Program>,
+        instance: &Instance,
+        end: &End,
+    ) -> bool {
+        matches!(end, End::Failed(thrown) if thrown.failure.code != vm::CANCELLED)
+            && self.postponed_error(program, instance).is_none()
+    }
+
+    /// Answers a worker whose call has exceeded a limit as if the method had a bug, so that it waits for a fix. A dead letter
+    /// would perform the call a second time. Returns false for any other failed turn.
+    fn report_limit(
+        &mut self,
+        instance: &Instance,
+        trigger: &TurnTrigger,
+        thrown: &Thrown,
+    ) -> bool {
+        let (record, failure) = (&instance.record, &thrown.failure);
+        let TurnInput::Message {
+            from: Some(from),
+            call: Some(call),
+            ..
+        } = &trigger.input
+        else {
+            return false;
+        };
+        let is_reported = self.semantics.announces_limits()
+            && vm::codes::is_limit(&failure.code)
+            && call.handles_errors()
+            && instance.view().has_methods();
+        if is_reported {
+            let origin = vm::ErrorOrigin {
+                stack: Vec::new(),
+                is_bug: true,
+                is_rolled_back: true,
+            };
+            let stamp = self.own_stamp(Some(&trigger.stamp));
+            let body = Body::from_data(origin.reply(&failure.code, &failure.message));
+            self.error_replies.push(Message {
+                hops: trigger.hops + 1,
+                ..Message::new(
+                    stamp,
+                    Some(record.address.clone()),
+                    from.clone(),
+                    body,
+                    Intent::Reply(*call),
+                )
+            });
+        }
+        is_reported
+    }
+
     /// Turns the message whose turn threw into a dead letter.
     pub(in crate::shard) fn reject_input(
         &mut self,

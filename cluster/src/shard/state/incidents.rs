@@ -55,6 +55,21 @@ impl Records {
         })
     }
 
+    /// Adds or removes the warning of a size limit.
+    pub(in crate::shard) fn set_near_limit(
+        &mut self,
+        record: &InstanceRecord,
+        warning: &Failure,
+        is_near: bool,
+    ) -> Result<(), ShardError> {
+        if is_near {
+            return self.add_error(record, ProblemKind::NearLimit, warning);
+        }
+        self.remove_incidents(record, |it| {
+            it.kind == ProblemKind::NearLimit && it.code == warning.code
+        })
+    }
+
     /// Replaces the error of the instance's labels.
     pub(in crate::shard) fn set_label_error(
         &mut self,

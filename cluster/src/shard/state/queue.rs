@@ -71,6 +71,10 @@ pub(crate) enum Job {
         function: Address,
         steps: ErasedSteps,
     },
+    /// Convert the next slice of an actor's table.
+    Convert(Address),
+    /// Remove the retired tables of the instance in a slot, which may be gone.
+    RemoveTables { slot: u64 },
 }
 
 impl Job {
@@ -83,6 +87,7 @@ impl Job {
             | Job::ExpireHistory(_)
             | Job::Parcel(Parcel::Erasure(_))
             | Job::EraseFunction { .. }
+            | Job::RemoveTables { .. }
             | Job::Count
             | Job::Index
             | Job::IndexWaits => None,
@@ -90,6 +95,7 @@ impl Job {
             Job::Wake(target)
             | Job::BackoffEnded(target)
             | Job::Service(target)
+            | Job::Convert(target)
             | Job::Idle(target)
             | Job::Tick(target)
             | Job::Unread(target)

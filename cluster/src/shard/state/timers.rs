@@ -43,6 +43,8 @@ pub(crate) enum TimerKind {
     Lanes = 16,
     /// The end of a window of an actor's history.
     History = 17,
+    /// The end of the time for which a retired table stays.
+    Tables = 18,
 }
 
 pub(crate) struct DueTimer {
@@ -174,6 +176,7 @@ pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<DueTimer> {
         13 => TimerKind::Gate,
         16 => TimerKind::Lanes,
         17 => TimerKind::History,
+        18 => TimerKind::Tables,
         _ => return None,
     };
     Some(DueTimer {

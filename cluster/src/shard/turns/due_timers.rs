@@ -91,6 +91,7 @@ impl Workers {
                 ended_ms: due.timer,
             },
             TimerKind::History => Job::Checkpoint(due.owner),
+            TimerKind::Tables => Job::RemoveTables { slot: due.slot },
             TimerKind::Idle => Job::Idle(due.owner),
             TimerKind::Tick => Job::Tick(due.owner),
             TimerKind::Unread => Job::Unread(due.owner),

@@ -31,6 +31,8 @@ impl Workers {
             Job::EraseFunction { function, steps } => self.remove_function_data(function, steps),
             Job::Idle(instance) => self.end_if_idle(&instance),
             Job::Tick(name) => self.tick_schedule(&name),
+            Job::Convert(instance) => self.continue_conversion(&instance),
+            Job::RemoveTables { slot } => self.routing.remove_due_tables(slot),
             Job::Count => self.count_more(),
             Job::Index => self.index_more(),
             Job::IndexWaits => self.index_more_waits(),

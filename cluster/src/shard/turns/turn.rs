@@ -113,6 +113,7 @@ impl Workers {
                 .execute(&mut instance, trigger, before.seed)
         };
         let mut ran = substitute.map_or_else(execute, |result| *result);
+        self.routing.records.tables.check()?;
         self.routing.records.budget.spend(ran.instructions);
         // A deferred message leaves no history record, and history has no gaps, so its step is taken back.
         let Some(outcome) = ran.outcome() else {
@@ -195,6 +196,9 @@ impl Workers {
         let survives = facts.restarts || facts.workflow && trigger.is_message_or_progress();
         // It may add lines to the history record.
         let must_undo = records.prepare_end(&instance, trigger, &mut ran, survives)?;
+        if facts.restarts && records.undoes_failed_turn(&before.program, &instance, &ran.end) {
+            ran.remarks.commits.clear();
+        }
         self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
         // A withdrawal must follow the request that it withdraws, which this turn may have sent.
         self.routing.send_withdrawals(&instance.record, abandoned)?;
@@ -210,25 +214,20 @@ impl Workers {
             ran.end,
             restart_from,
         )?;
+        let records = &mut self.routing.records;
         if let Some(before) = revival {
-            self.routing.records.allow_revival(&instance.record, before);
+            records.allow_revival(&instance.record, before);
         }
         // Only now is it known which callers a restarted run can still answer.
         if let Some(open) = open {
-            self.routing.records.fail_dropped_calls(&instance, open);
+            records.fail_dropped_calls(&instance, open);
         }
-        if ran.late
-            && self
-                .routing
-                .records
-                .semantics
-                .resets_failures_after_progress()
-        {
+        if ran.late && records.semantics.resets_failures_after_progress() {
             // A late reply is dropped unprocessed, so it must not reset the failure count.
             instance.record.failures = failures;
         }
         if let Some(failure) = ran.remarks.needs_operator {
-            self.routing.records.mark_suspended(&mut instance, failure);
+            records.mark_suspended(&mut instance, failure);
         }
         // Readers must not see a state that `after_turn` has rolled back.
         self.publish_state(&mut instance, trigger)?;
@@ -270,6 +269,34 @@ impl Workers {
         Ok(())
     }
 
+    /// Stores what a turn has changed outside its heap, and returns the facts of its step.
+    #[inline]
+    fn store_state(
+        &mut self,
+        instance: &mut Instance,
+        trigger: &TurnTrigger,
+        ran: &mut TurnResult,
+    ) -> Result<Vec<Fact>, ShardError> {
+        let records = &mut self.routing.records;
+        if let Some(warning) = ran.remarks.near_limit.take() {
+            let failure = Failure::new(
+                vm::codes::LIMIT_STATE.code,
+                warning.as_deref().unwrap_or_default(),
+            );
+            records.set_near_limit(&instance.record, &failure, warning.is_some())?;
+        }
+        let commits = std::mem::take(&mut ran.remarks.commits);
+        let facts = records.store_commits(&mut instance.record, &commits)?;
+        let is_start = matches!(
+            trigger.input,
+            TurnInput::Start { .. } | TurnInput::Restart { .. }
+        );
+        if is_start && instance.record.step > 1 || commits.iter().any(|it| it.is_first) {
+            self.list_tables(instance, false)?;
+        }
+        Ok(facts)
+    }
+
     /// Performs the effects of a turn, and adds it to history.
     fn record_turn(
         &mut self,
@@ -298,6 +325,7 @@ impl Workers {
         let spans = std::mem::take(&mut ran.remarks.spans.ended);
         self.routing.records.export_spans(&instance.record, spans);
         let mut done = self.perform(instance, trigger, std::mem::take(&mut ran.effects), log)?;
+        done.facts.extend(self.store_state(instance, trigger, ran)?);
         done.hash = crate::engine::stored::marked_hash(done.hash, &ran.remarks);
         let mut notes = ran.console.clone();
         notes.append(&mut ran.remarks.notes);
@@ -388,6 +416,7 @@ impl Records {
         trigger: &TurnTrigger,
         seed: [u8; 16],
     ) -> TurnResult {
+        let rows = self.rows();
         let context = Context {
             now_ms: self.now_ms,
             seed,
@@ -395,6 +424,7 @@ impl Records {
             input: self.uses_dispatchers().then_some(trigger.stamp.id.0),
             semantics: self.semantics,
             origin: self.origin_of(trigger),
+            rows: &rows,
         };
         let Some(run) = instance.run.as_mut() else {
             return TurnResult::trapped(Failure::new(codes::INTERNAL, "the run was not loaded"));

@@ -54,7 +54,7 @@ pub struct ProblemGroup {
     /// The worker's name.
     pub worker: String,
     /// The status `failed`, `backing-off` or `suspended`; or, for any status, `retrying`, `deadlocked`,
-    /// `bad-label`, `handler-failed` or `unresolved`.
+    /// `bad-label`, `near-limit`, `handler-failed` or `unresolved`.
     pub status: String,
     /// The error code. For `unresolved`, the kind of side effect, such as `undo-failed`.
     pub code: String,

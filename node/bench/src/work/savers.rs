@@ -177,6 +177,7 @@ mod tests {
         let mut observed = InstanceStates::none(2);
         for (index, states) in states.into_iter().enumerate() {
             let worker = QueryRowView {
+                key: None,
                 instance: format!("Saver/{index}"),
                 value: JsonText::parse(states).unwrap(),
                 rank: None,

@@ -56,7 +56,7 @@ const GROUPS: [Tone, LucideIcon, string[]][] = [
   ["danger", CircleX, ["failed", "failing", "silent", "unavailable", "undo-failed", "expired"]],
   ["danger", MailX, ["dead-letter"]],
   ["danger", Bug, ["suspended"]],
-  ["danger", TriangleAlert, ["handler-failed", "unresolved", "deadlocked", "bad-label"]],
+  ["danger", TriangleAlert, ["handler-failed", "unresolved", "deadlocked", "bad-label", "near-limit"]],
   ["info", Clock, ["idle", "sleeping", "calling"]],
   ["neutral", OctagonX, ["killed"]],
   ["neutral", Ban, ["cancelled"]],

@@ -67,7 +67,7 @@ pub use queries::DecodedInstance;
 pub use queries::expression::StateExpression;
 pub use queries::migration_check::MigrationTarget;
 pub use queries::migration_preview::{MigrationPreview, PreviewPage};
-pub use queries::select::{Row, Select, Selected};
+pub use queries::select::{Position, Row, Select, Selected, TableRange, with_members};
 pub use queries::wire::Consistency;
 pub(crate) use reactive::is_result;
 pub use reads::serve_queries;

@@ -4,6 +4,7 @@ use cluster::engine::script;
 use cluster::message::ProgramId;
 use cluster::query::InstanceView;
 use cluster::record::InstanceStatus;
+use cluster::tables::ForeignRows;
 use transport::Address;
 use vm::{Data, Identity, Program, QueryContext, QueryReader, Semantics, Worker};
 
@@ -109,19 +110,24 @@ impl Gateway {
         let program = self.program(id, address).await?;
         let mut limits = self.limits().clone();
         limits.time_zones.clone_from(&self.system().time_zones);
+        let shard = self.shard_of(address)?;
         let (address, name, arguments) = (address.clone(), name.to_owned(), arguments.clone());
         let now_ms = self.now_ms();
-        let computed = tokio::task::spawn_blocking(move || {
+        let compute = move |rows: ForeignRows| {
             let context = QueryContext {
                 reader,
                 now_ms,
                 limits: &limits,
                 semantics: vm::semantics::LATEST,
+                rows: &*rows,
             };
             let query = (name.as_str(), arguments.as_array().unwrap_or_default());
             let result = decode(&program, &address, run)?.query(&program, query, &context, &mut 0);
             let result = result.ok_or_else(|| unknown_query(&program, address.name(), &name))?;
             result.map_err(|error| GatewayError::QueryFailed(error.to_string()))
+        };
+        let computed = self.with_rows(Some(shard), |rows| {
+            tokio::task::spawn_blocking(|| compute(rows))
         });
         computed.await.map_err(|error| internal(&error))?
     }

@@ -289,7 +289,7 @@ fn add_facts(event: &mut HistoryEvent, record: &HistoryRecord) {
             Fact::Truncated => event
                 .notes
                 .push("further calls of this step were not recorded".to_owned()),
-            Fact::Checkpoint => {}
+            Fact::Checkpoint | Fact::Table(_) => {}
         }
     }
 }

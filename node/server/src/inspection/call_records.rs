@@ -154,7 +154,7 @@ impl Calls {
                     }
                 }
                 Fact::Truncated => self.is_complete = false,
-                Fact::HandlerFailed(_) | Fact::Checkpoint => {}
+                Fact::HandlerFailed(_) | Fact::Checkpoint | Fact::Table(_) => {}
             }
         }
     }

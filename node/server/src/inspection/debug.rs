@@ -82,7 +82,15 @@ impl Inspection {
             .before
             .map(|(.., snapshot)| script::run(&program, &snapshot));
         let before = before.transpose().map_err(GatewayError::NotFound)?;
-        let trace_step = recording::trace_step(&Arc::new(program), before, &seen, statement)?;
+        let traced = self.gateway.with_rows(Some(shard), |rows| {
+            tokio::task::spawn_blocking(move || {
+                recording::trace_step(&Arc::new(program), before, &seen, statement, &*rows)
+            })
+        });
+        let trace_step = traced.await.map_err(|error| GatewayError::Unavailable {
+            detail: format!("internal error in the replay: {error}"),
+            unknown: false,
+        })??;
         Ok((record, Some((id, trace_step))))
     }
 

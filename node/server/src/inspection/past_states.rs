@@ -235,9 +235,12 @@ impl Inspection {
                         .await?;
                 }
             }
-            let computed = tokio::task::spawn_blocking(move || {
-                let should_continue = replay_page(&mut replay, steps, &mut state, visit);
-                (replay, state, should_continue)
+            let computed = self.gateway.with_rows(Some(shard), |rows| {
+                tokio::task::spawn_blocking(move || {
+                    let should_continue =
+                        replay_page(&mut replay, steps, &*rows, &mut state, visit);
+                    (replay, state, should_continue)
+                })
             });
             let computed = computed.await.map_err(|error| GatewayError::Unavailable {
                 detail: format!("internal error in the replay: {error}"),
@@ -389,11 +392,12 @@ impl Inspection {
 fn replay_page<S>(
     replay: &mut Replay<'static>,
     steps: Vec<(u64, HistoryRecord)>,
+    rows: &dyn vm::tables::Rows,
     state: &mut S,
     visit: StepVisitor<S>,
 ) -> Result<bool, ReplayError> {
     for (number, record) in steps {
-        replay.step(number, &record)?;
+        replay.step(number, &record, rows)?;
         if !visit(state, number, record, replay) {
             return Ok(false);
         }

@@ -4,6 +4,7 @@ mod backlog;
 mod cluster;
 mod machine;
 mod secrets;
+mod sizes;
 mod time_zones;
 
 use std::process::ExitCode;
@@ -99,7 +100,7 @@ pub(in crate::commands) fn run(arguments: &DoctorArguments) -> anyhow::Result<Ex
 
 /// Checks what the cluster at `url` holds.
 fn of_data(url: &str) -> Vec<Check> {
-    [backlog::at(url), time_zones::at(url)].concat()
+    [backlog::at(url), sizes::at(url), time_zones::at(url)].concat()
 }
 
 /// Parses `TROUPE_URL`, if it is set.

@@ -28,6 +28,7 @@ from troupe._errors import (
 )
 from troupe._events import SSE_HEADERS, Event
 from troupe._host import Host, serve
+from troupe._search import Group, Match
 from troupe._service import Service
 from troupe._transaction import async_transaction, transaction
 from troupe._user_tokens import UserGrant, UserToken
@@ -47,9 +48,11 @@ __all__ = [
     "Context",
     "Event",
     "FinalError",
+    "Group",
     "Host",
     "InvalidValue",
     "Issue",
+    "Match",
     "Message",
     "NotDelivered",
     "OutcomeUnknown",

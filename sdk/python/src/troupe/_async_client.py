@@ -8,6 +8,7 @@ from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
 from troupe._listing import Filter
+from troupe._search import Group, Match, Scan
 from troupe._operations import Address, Decision, Delivery, EraseOptions, Operations
 from troupe._stubs import Handlers, Stub
 from troupe._transport import AsyncTransport
@@ -76,6 +77,16 @@ class AsyncClient:
         Only the last page has fewer than `page_size` instances (default: 100), and it can be empty.
         """
         return await self._transport.run(self._operations.page(worker, cursor, conditions))
+
+    def search(self, worker: str, *, select: str | None = None, **scan: Unpack[Scan]) -> AsyncGenerator[Match]:
+        """Scans all instances of a worker, or the rows of their tables, and iterates over the matches."""
+        return self._transport.iterate(self._operations.search(worker, select, scan))
+
+    async def aggregate(
+        self, worker: str, *, by: str | None = None, sum: str | None = None, **scan: Unpack[Scan]
+    ) -> Sequence[Group]:
+        """Scans like `search`, and returns the number of matches and their sum in each group."""
+        return await self._transport.run(self._operations.aggregate(worker, by, sum, scan))
 
     async def issue_user_token(
         self,

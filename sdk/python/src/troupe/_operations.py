@@ -23,6 +23,7 @@ from troupe._exchange import (
 )
 from troupe._listing import Filter, list_query
 from troupe._output import OutputReader
+from troupe._search import Group, Scan, aggregate, search
 from troupe._steps import Emit, Operation, Response, Sleep
 from troupe._user_tokens import UserToken
 from troupe._values import Duration, adapter_for, convert, milliseconds
@@ -355,6 +356,12 @@ class Operations:
             cursor = part.get("next")
             if cursor is None or len(instances) >= size:
                 return {"instances": instances, "next": cursor}
+
+    def search(self, worker: str, select: str | None, scan: Scan) -> Operation[None]:
+        return search(lambda request: self._fetch(request, None), Address(worker).worker_path(), select, scan)
+
+    def aggregate(self, worker: str, by: str | None, total: str | None, scan: Scan) -> Operation[list[Group]]:
+        return aggregate(lambda request: self._fetch(request, None), Address(worker).worker_path(), by, total, scan)
 
     def _list(self, worker: str | None, query: Mapping[str, object]) -> Operation[wire.InstancePage]:
         path = "/instances" if worker is None else f"{Address(worker).worker_path()}/instances"

@@ -11,6 +11,9 @@ import {
   fullPage, listInstances, type InstanceSummary, type ListOptions, type Page, type PageOptions,
 } from "./list.js";
 import { MessageHandle } from "./message.js";
+import {
+  aggregate, search, type AggregateOptions, type Group, type Match, type SearchOptions,
+} from "./search.js";
 import { Transport, type ReadOptions } from "./transport.js";
 import { issueUserToken, type UserToken, type UserTokenOptions } from "./user-token.js";
 import { reactiveValue, type LiveValue } from "./watch.js";
@@ -72,6 +75,16 @@ export class Client<Module = any> {
   /** Returns one page of the matching instances. Only the last page has fewer than `pageSize`, and it can be empty. */
   page(options: PageOptions<WorkerName<Module>> = {}): Promise<Page> {
     return fullPage(this.#transport, options);
+  }
+
+  /** Scans all instances of a worker, or the rows of their tables, and iterates over the matches. */
+  search<Value = any>(options: SearchOptions<WorkerName<Module>>): AsyncGenerator<Match<Value>, void> {
+    return search(this.#transport, options);
+  }
+
+  /** Scans like `search`, and returns the number of matches and their sum in each group. */
+  aggregate<Value = any>(options: AggregateOptions<WorkerName<Module>>): Promise<Group<Value>[]> {
+    return aggregate(this.#transport, options);
   }
 
   /** Returns a token with which a page can connect as this user, and do what `allow` lists. */

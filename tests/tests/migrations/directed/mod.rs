@@ -88,6 +88,7 @@ fn context(limits: &Limits) -> TurnContext<'_> {
         input: Some([1; 16]),
         cause: None,
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     }
 }
 

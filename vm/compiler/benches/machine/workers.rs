@@ -153,6 +153,7 @@ impl Runner {
             input: Some([1; 16]),
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         turn(&self.program, worker, input, &context)
     }

@@ -188,7 +188,7 @@ export const Plan = workflow(async () => {{ let month = 0; for ({head}) {{ {} }}
             (";; month++", "ucs", "csu", true),
             (";;", "cus", "ucs", true),
             (";;", "csum", "sucm", true),
-            (";;", "csmu", "smuc", true),
+            (";;", "csmu", "smuc", false),
             (";;", "ucsm", "csmu", false),
             (";;", "ucs", "suc", false),
             (";; month++", "ucs", "usc", false),

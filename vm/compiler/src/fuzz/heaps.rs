@@ -130,6 +130,7 @@ fn inspect(program: &Program, worker: &Worker) {
         now_ms: 0,
         limits: &limits(),
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     };
     let _ = worker.query(program, ("double", &[]), &context, &mut 0);
 }
@@ -160,8 +161,8 @@ fn stored(name: &str) -> Vec<u8> {
 #[test]
 fn stored_samples_of_every_node_class_still_run() {
     let program = program();
-    // A view of a command tree's data lasts only for one call.
-    let mut classes = BTreeSet::from([Class::Frozen]);
+    // A view of a command tree's data lasts only for one call, and the tests of tables store their handles.
+    let mut classes = BTreeSet::from([Class::Frozen, Class::Table]);
     let expected = [format!(r#"[1,["a","b"],{PROBED}]"#), PROBED.to_owned()];
     for (name, expected) in WORKERS.into_iter().zip(expected) {
         let snapshot = stored(&format!("{name}.snapshot"));

@@ -318,7 +318,7 @@ fn an_error_about_size_names_the_largest_packages() {
             .diagnostics
             .iter()
             .find(|error| error.code.code == code)
-            .unwrap();
+            .unwrap_or_else(|| panic!("no {code} in {:?}", rejected.diagnostics));
         let note = "the largest packages are `@large/one` (9 KiB of source in 1 file), `small` (2 KiB of source in 1 file)";
         assert_eq!(error.notes, [note]);
     }

@@ -33,6 +33,7 @@ fn each_effect_has_the_line_of_its_command() {
         input: None,
         cause: None,
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     };
     let mut run = |input| {
         let shown = turn_traced(&program, &mut worker, input, &context);

@@ -45,6 +45,7 @@ fn context(now_ms: u64, limits: &Limits) -> TurnContext<'_> {
         input: Some([now_ms as u8; 16]),
         cause: None,
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     }
 }
 

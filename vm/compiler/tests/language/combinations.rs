@@ -35,6 +35,7 @@ impl Host<'_> {
             input: Some([6; 16]),
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         turn(self.program, worker, input, &context)
     }

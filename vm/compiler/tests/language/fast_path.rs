@@ -94,6 +94,7 @@ fn first_turn(program: &Program, limits: &Limits) -> (Turn, Vec<u8>) {
         input: None,
         cause: None,
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     };
     let input = Input::Start {
         config: Data::Null,

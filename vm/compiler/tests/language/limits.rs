@@ -178,6 +178,7 @@ fn run_function(function: &str, limits: &Limits) -> String {
         input: None,
         cause: None,
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     };
     let start = Input::Start {
         config: Data::Null,

@@ -40,6 +40,7 @@ impl Desk {
             input: None,
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         turn(&self.program, &mut self.worker, input, &context)
     }

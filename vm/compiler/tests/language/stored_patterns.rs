@@ -37,6 +37,7 @@ fn state_bytes(program: &Program, semantics: Semantics) -> Result<u64, String> {
         input: None,
         cause: None,
         semantics,
+        rows: &vm::tables::NoRows,
     };
     let input = Input::Start {
         config: Data::Null,

@@ -53,6 +53,7 @@ pub(crate) fn run(source: &str, limits: &Limits) -> Result<Option<String>, Strin
             input: Some([4; 16]),
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         let ended = turn(&program, &mut worker, input, &context);
         for effect in ended.effects {

@@ -172,3 +172,25 @@ pub mod continuation {
     /// The first of the inputs that wait for the jobs.
     pub const HELD: usize = 7;
 }
+
+/// [`Class::Table`](super::Class::Table). Its payload logs the changes that are not in the store yet.
+pub mod table {
+    /// The number of rows.
+    pub const SIZE: usize = 0;
+    /// Their bytes.
+    pub const BYTES: usize = 1;
+    /// The bytes of the largest row that it has had.
+    pub const LARGEST: usize = 2;
+    /// A hash of all its changes.
+    pub const DIGEST: usize = 3;
+    /// The name of its rows in the store, once it has any.
+    pub const ID: usize = 4;
+    /// The number of turns whose changes the store has.
+    pub const VERSION: usize = 5;
+    /// Its indexes and the version of its rows, as JSON.
+    pub const LAYOUT: usize = 6;
+    /// Its functions `migrate` and `revert`. Only an instance that a deploy constructs to read them has them.
+    pub const MIGRATE: usize = 7;
+    /// See [`MIGRATE`].
+    pub const REVERT: usize = 8;
+}

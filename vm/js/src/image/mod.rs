@@ -224,6 +224,12 @@ impl Image {
         self.was_busy
     }
 
+    /// Returns the result of [`Image::stored_bytes`] after the last collection.
+    #[inline]
+    pub fn collected_bytes(&self) -> u64 {
+        self.collected_bytes
+    }
+
     /// Iterates over the instance's own nodes in creation order.
     pub fn nodes(&self) -> impl Iterator<Item = &HeapNode> {
         self.nodes.iter().map(|node| &**node)

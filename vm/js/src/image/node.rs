@@ -109,6 +109,8 @@ classes! {
     Scope,
     /// The terms of a wait; see [`super::layout::wait`].
     Wait,
+    /// The handle of an actor's table; see [`super::layout::table`].
+    Table,
 }
 
 /// Boolean fields of a node.
@@ -134,7 +136,7 @@ impl Flags {
     pub const OF_PACKAGE: Flags = Flags::HANDLED;
     /// The coroutine is in its run's list of suspended calls, or the promise belongs to a handler.
     pub const TRACKED: Flags = Flags(1 << 6);
-    /// The map, set or date belongs to a command tree's frozen data.
+    /// The map, set or date belongs to a command tree's frozen data, or the object to a row of a table.
     pub const FROZEN: Flags = Flags(1 << 7);
     /// The bound function or proxy can be called with `new`.
     pub const CONSTRUCTOR: Flags = Flags(1 << 8);

@@ -114,6 +114,10 @@ impl Viewer<'_, '_> {
         match (node.class, &node.payload) {
             (Class::Object | Class::Arguments, _) => Data::object(self.properties(node)).ok(),
             (Class::Array, _) => Data::array(self.elements(node)).ok(),
+            (Class::Table, _) => {
+                Data::object_from([("size", self.slot(node.slot(super::layout::table::SIZE))?)])
+                    .ok()
+            }
             (Class::Primitive, _) => self.slot(node.slot(0)),
             (Class::Date, _) => node.slot(0).as_number().map(Data::Date),
             (Class::Error, _) => {

@@ -77,25 +77,34 @@ impl<'p> Machine<'p> {
                 self.text_op(r(to), r(from))?;
                 Ok(Flow::Next)
             }
+            Statement | ObserveProperty { .. } | ObserveElement { .. } | ObserveLookup { .. } => {
+                self.observe_op(op, base);
+                Ok(Flow::Next)
+            }
+            _ => self.read_op(op, base),
+        }
+    }
+
+    /// Executes an op that only informs the host.
+    fn observe_op(&mut self, op: &Op, base: usize) {
+        use Op::*;
+        let r = |register: Register| base + usize::from(register);
+        match *op {
             Statement => {
                 self.observe_statement();
                 self.host.statement(self);
-                Ok(Flow::Next)
             }
             ObserveProperty { object, key } => {
                 let key = Value::Text(&self.code.keys[key as usize]);
                 self.observe_read(self.stack[r(object)], key);
-                Ok(Flow::Next)
             }
             ObserveElement { object, key } => {
                 self.observe_read(self.stack[r(object)], self.stack[r(key)]);
-                Ok(Flow::Next)
             }
             ObserveLookup { object, key } => {
                 self.observe_lookup(self.stack[r(object)], self.stack[r(key)]);
-                Ok(Flow::Next)
             }
-            _ => self.read_op(op, base),
+            _ => {}
         }
     }
 

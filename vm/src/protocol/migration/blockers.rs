@@ -130,6 +130,9 @@ pub enum Blocker {
     /// A write that the run has made is now part of a step that is still open, and has no record of it.
     #[error("{0} has a new place in an unfinished step, whose next try would repeat it")]
     MovedIntoStep(String),
+    /// A table cannot take the form that the new code declares.
+    #[error("{0}")]
+    Table(String),
 }
 
 impl Blocker {

@@ -250,7 +250,8 @@ fn type_name(tasks: &Tasks, value: &Slot) -> &'static str {
         (Slot::Text(_), _) => "a string",
         (Slot::BigInt(_), _) => "a BigInt",
         (_, Some(Class::Array)) => "an array",
-        (_, Some(Class::Map)) => "a Map",
+        // A deploy converts between them.
+        (_, Some(Class::Map | Class::Table)) => "a Map",
         (_, Some(Class::Set)) => "a Set",
         (_, Some(Class::Date)) => "a Date",
         _ if node.is_some_and(is_plain) => "a plain object",

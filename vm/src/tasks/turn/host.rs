@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use super::tree_commands::{has_no_tree_functions, refusal};
 use super::{Changes, Scheduler, Setting, changes};
 use crate::functions::RunHost;
+use crate::tables::{OPERATION_PREFIX, Session};
 use js::codes;
 use js::data::value::{HeapId, HostRef, Value};
 use js::data::{Address, Data, Symbolic};
@@ -20,6 +21,7 @@ pub(super) struct TaskHost<'a> {
     run: RunHost<'a>,
     /// Borrowed while the scheduler runs, so script code that the scheduler calls cannot use the API.
     pub(super) changes: &'a RefCell<Changes>,
+    pub(super) tables: RefCell<Session>,
 }
 
 impl<'a> TaskHost<'a> {
@@ -29,6 +31,7 @@ impl<'a> TaskHost<'a> {
             setting,
             run: RunHost::new(setting.core, setting.context),
             changes,
+            tables: RefCell::default(),
         }
     }
 
@@ -47,7 +50,7 @@ impl<'a> TaskHost<'a> {
     }
 
     /// Returns `None` while the scheduler runs, whose writes are not the script's.
-    fn instance_for_script(&self) -> Option<HeapId> {
+    pub(super) fn instance_for_script(&self) -> Option<HeapId> {
         self.changes.try_borrow().ok().map(|it| it.root)
     }
 
@@ -89,6 +92,10 @@ impl<'p> Host<'p> for TaskHost<'_> {
                         _ => Ok(result),
                     }
                 });
+            }
+            _ if let Some(name) = text.strip_prefix(OPERATION_PREFIX) => {
+                let (rows, access) = (self.setting.context.rows, self.table_access());
+                return Session::run(&self.tables, machine, rows, access, name, arguments);
             }
             _ => {}
         }

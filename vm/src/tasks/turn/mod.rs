@@ -32,6 +32,7 @@ mod scheduler;
 mod searches;
 mod spans;
 mod states;
+mod storage;
 mod stored;
 mod streams;
 mod timers;
@@ -64,7 +65,7 @@ use js::data::Data;
 use js::data::value::{HeapId, Value};
 use js::error::{ScriptError, Trap};
 use js::image::{Flags, Image, Intrinsic};
-use js::limits::{Limit, Limits};
+use js::limits::Limits;
 use js::machine::Machine;
 use js::machine::host::Host;
 use js::stored::messages::Corruption;
@@ -591,7 +592,9 @@ fn start<'p>(
     host.schedule(machine, |scheduler| match started {
         Ok(instance) if scheduler.setting.class.is_some() => {
             scheduler.changes.root = instance;
+            let declared = storage::declared_tables(scheduler.machine, instance);
             scheduler.restore_instance()?;
+            storage::check_inherited_tables(scheduler.machine, instance, &declared)?;
             scheduler.after_construction(config)
         }
         Ok(promise) => {
@@ -621,6 +624,7 @@ fn commit(
         scheduler.finish(&mut end);
         reverted
     })?;
+    host.commit_tables(machine, &end)?;
     let context = host.setting.context;
     let changes = &mut *host.changes.borrow_mut();
     let bytes_max = (context.limits.state_bytes).saturating_sub(changes.table.stored_bytes());
@@ -641,6 +645,7 @@ fn commit(
     let collects_when_idle = context.semantics.collects_when_idle();
     // A run that ends or sleeps may be stored for long, so it must not keep its garbage.
     let has_garbage = image.was_busy() || may_keep_step_records(&host.setting, &image);
+    let is_due = is_due || storage::is_measurement_due(&host.setting, &image);
     if is_due || end != End::Waiting || has_garbage && changes.is_idle(context.now_ms) {
         if context.semantics.meters_copies() {
             let bytes = image.stored_bytes().saturating_sub(FREE_COLLECTED_BYTES);
@@ -654,10 +659,13 @@ fn commit(
         if collects_when_idle && end == End::Waiting && !changes.is_idle(context.now_ms) {
             image.mark_busy();
         }
+        changes
+            .notes
+            .extend(storage::size_note(&host.setting, &image));
     }
     // Garbage must not fail a run, so the limit applies only after the collection.
     if image.stored_bytes() > bytes_max {
-        return Err(too_large(&host.setting, &image, root, &mut changes.table).into());
+        return Err(storage::too_large(&host.setting, &image, root, &mut changes.table).into());
     }
     Ok(Committed { end, image, root })
 }
@@ -670,35 +678,6 @@ fn may_keep_step_records(setting: &Setting<'_>, image: &Image) -> bool {
         && setting.tasks.is_some_and(has_called)
         && setting.is_workflow()
         && image.stored_bytes() <= FREE_COLLECTED_BYTES
-}
-
-#[cold]
-fn too_large(setting: &Setting<'_>, image: &Image, root: HeapId, table: &mut Table) -> ScriptError {
-    let TurnContext {
-        limits, semantics, ..
-    } = *setting.context;
-    let mut error = ScriptError::limit(Limit::StateBytes, limits, semantics);
-    if semantics.names_largest_value() {
-        let heap = (setting.program, image);
-        let instance = setting.class.map(|_| root);
-        let roots: Vec<HeapId> = table
-            .roots()
-            .into_iter()
-            .map(|id| *id)
-            .chain([root])
-            .collect();
-        if let Some(largest) =
-            super::largest::describe(heap, instance, &table.suspended, roots.into_iter())
-        {
-            error.message = format!("{}; {largest}", error.message);
-        }
-    }
-    if semantics.divides_all_turns() && table.continuation().is_some() {
-        error.message.push_str(
-            "; a long turn was storing its variables to continue in another, which a larger `budget` avoids",
-        );
-    }
-    error
 }
 
 fn store(

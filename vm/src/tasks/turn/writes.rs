@@ -25,7 +25,12 @@ pub(super) struct Write {
 impl Write {
     pub(super) fn of(machine: &Machine<'_>, target: HeapId) -> Option<Write> {
         let sites = machine.call_sites();
-        let &(function, site) = sites.first()?;
+        // The runtime writes a table on behalf of the script.
+        let is_table = machine.node(target).class == js::image::Class::Table;
+        let own = sites
+            .iter()
+            .find(|(it, _)| is_table && is_own(machine, *it));
+        let &(function, site) = own.or(sites.first())?;
         let instructions = &machine.code.function(function).instructions;
         let key = key_of(machine, instructions.get(site as usize));
         let is_update = key.is_some() && is_update(instructions, site);

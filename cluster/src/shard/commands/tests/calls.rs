@@ -48,7 +48,9 @@ pub(super) fn replay(bench: &Bench, of: &str, name: &str, source: &str) -> Repla
     let added = replay.add_program(id, &compiled.program.encode().into());
     added.unwrap();
     for (step, record) in history(bench, of).iter().enumerate() {
-        replay.step(step as u64 + 1, record).unwrap();
+        replay
+            .step(step as u64 + 1, record, &vm::tables::NoRows)
+            .unwrap();
     }
     replay.replayed()
 }

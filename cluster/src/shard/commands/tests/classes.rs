@@ -87,7 +87,7 @@ fn a_client_keeps_waiting_through_the_mailbox_a_dead_letter_and_a_replay() {
     let bytes = query::installed_program(store, program).unwrap().unwrap();
     replay.add_program(program, &bytes).unwrap();
     for (step, record) in query::history(store, &at, 1, 100).unwrap() {
-        replay.step(step, &record).unwrap();
+        replay.step(step, &record, &vm::tables::NoRows).unwrap();
     }
     assert_eq!(replay.replayed().first_difference, None);
     assert_eq!(replay.snapshot(), bench.view("Counter/a").unwrap().snapshot);

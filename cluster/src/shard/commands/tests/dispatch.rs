@@ -289,7 +289,7 @@ fn history_records_failed_attempts() {
     let bytes = store.get(&keys::program(program)).unwrap().unwrap();
     replay.add_program(program, &bytes).unwrap();
     for (step, record) in &steps {
-        replay.step(*step, record).unwrap();
+        replay.step(*step, record, &vm::tables::NoRows).unwrap();
     }
     assert_eq!(replay.replayed().first_difference, None);
 }

@@ -43,7 +43,7 @@ fn state_at(bench: &Bench, at: u64, framed: bool) -> Option<Vec<KeptState>> {
         for (step, record) in query::history(store, &of, next, 500).unwrap() {
             next = step + 1;
             if step <= at {
-                replay.step(step, &record).unwrap();
+                replay.step(step, &record, &vm::tables::NoRows).unwrap();
             }
         }
     }
@@ -74,7 +74,7 @@ fn a_replay_that_pruning_overtakes_fails_instead_of_skipping_steps() {
     let bytes = bench.shard.store().get(&keys::program(program)).unwrap();
     replay.add_program(program, &bytes.unwrap()).unwrap();
     for (step, record) in query::history(bench.shard.store(), &of, 0, 10).unwrap() {
-        replay.step(step, &record).unwrap();
+        replay.step(step, &record, &vm::tables::NoRows).unwrap();
     }
 
     let limits = ShardLimits {
@@ -89,7 +89,7 @@ fn a_replay_that_pruning_overtakes_fails_instead_of_skipping_steps() {
     let next_page = query::history(bench.shard.store(), &of, 11, 10).unwrap();
     let (step, record) = &next_page[0];
     let pruned = ReplayError::Pruned { oldest: 21 };
-    assert_eq!(replay.step(*step, record), Err(pruned));
+    assert_eq!(replay.step(*step, record, &vm::tables::NoRows), Err(pruned));
     assert_eq!(replay.replayed().first_difference, None);
 }
 

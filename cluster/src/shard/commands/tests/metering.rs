@@ -78,7 +78,7 @@ fn a_quarantined_turn_holds_its_instance_until_it_is_resumed() {
         let bytes = query::installed_program(store, view.program).unwrap();
         replay.add_program(view.program, &bytes.unwrap()).unwrap();
         for (step, record) in query::history(store, &target, 1, 100).unwrap() {
-            replay.step(step, &record).unwrap();
+            replay.step(step, &record, &vm::tables::NoRows).unwrap();
         }
         assert_eq!(replay.replayed().first_difference, None);
         assert_eq!(replay.snapshot(), bench.view("W/a").unwrap().snapshot);

@@ -74,7 +74,7 @@ pub(super) fn replays(bench: &Bench, of: &str) {
             let bytes = store.get(&crate::keys::program(*program)).unwrap().unwrap();
             replay.add_program(*program, &bytes).unwrap();
         }
-        replay.step(*step, record).unwrap();
+        replay.step(*step, record, &vm::tables::NoRows).unwrap();
     }
     assert_eq!(replay.replayed().first_difference, None);
     let turns = history.iter().map(|(_, record)| &record.input);

@@ -530,7 +530,9 @@ fn the_history_of_a_reactive_function_can_be_replayed() {
         let records = history(&bench, of);
         assert!(records.len() >= 3, "{of}");
         for (step, record) in records.iter().enumerate() {
-            replay.step(step as u64 + 1, record).unwrap();
+            replay
+                .step(step as u64 + 1, record, &vm::tables::NoRows)
+                .unwrap();
         }
         assert_eq!(replay.replayed().first_difference, None, "{of}");
     }

@@ -166,7 +166,9 @@ export const Busy = act(() => withState(() => 0, n => whileLoop(() => waitFor(m 
     let bytes = query::installed_program(store, program).unwrap().unwrap();
     replay.add_program(program, &bytes).unwrap();
     for (number, step) in steps.iter().enumerate() {
-        replay.step(number as u64 + 1, step).unwrap();
+        replay
+            .step(number as u64 + 1, step, &vm::tables::NoRows)
+            .unwrap();
     }
     assert_eq!(replay.replayed().first_difference, None);
 }

@@ -23,6 +23,7 @@ use crate::record::{
     Failure, InstanceRecord, InstanceStatus, LabelsRecord, TurnInput, TurnOutcome,
 };
 use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::tables::{ConvertingRows, Slices};
 use crate::shard::turns::facts::FactLog;
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
@@ -40,7 +41,7 @@ type Migrations = Vec<(ProgramId, Box<dyn Migration>)>;
 enum Attempt {
     /// It has migrated, using this many instructions.
     Moved(u64),
-    /// It may be able to migrate once its handler has finished.
+    /// It may be able to migrate once its handler has finished, or its tables are converted.
     InHandler,
     Blocked(String),
 }
@@ -111,8 +112,13 @@ impl Workers {
         let is_last = page.len() < rows;
         let (mut moved, mut instructions, mut is_postponed) = (0, 0, false);
         let mut last = None;
+        let spent_before = self.routing.records.budget.spent();
         for (key, bytes) in page {
-            if instructions > instructions_max {
+            // The slices of conversions are charged to the budget of the command.
+            let records = &self.routing.records;
+            let has_converted = records.semantics.has_tables()
+                && records.budget.spent() - spent_before > instructions_max;
+            if instructions > instructions_max || has_converted {
                 return Ok(Migrated { moved, next: last });
             }
             let bytes = large::assemble(&*self.routing.records.store, &key, bytes)?;
@@ -356,6 +362,10 @@ impl Workers {
         migration: &dyn Migration,
         verdict: Option<&[u8]>,
     ) -> Result<Attempt, ShardError> {
+        if instance.record.is_converting() {
+            self.cache.put(handle, instance);
+            return Ok(Attempt::InHandler);
+        }
         self.routing.load_run(&mut instance)?;
         let facts = self
             .routing
@@ -365,15 +375,25 @@ impl Workers {
         let restarts_from_start = instance.record.backoff_until_ms.is_some()
             && !instance.record.is_suspended()
             && facts.is_some_and(|facts| facts.restarts_from_start);
-        let moved = if restarts_from_start {
-            Err("it is about to restart".to_owned())
+        let records = &mut self.routing.records;
+        let (moved, slices) = if restarts_from_start {
+            (Err("it is about to restart".to_owned()), Slices::default())
         } else {
-            self.routing
-                .records
-                .migrate_run(&instance, to, migration, verdict)?
+            // A verdict would be outdated by the next slice.
+            let rows = records.converting_rows(&instance.record, to, verdict.is_none());
+            let moved = records.migrate_run(&instance, to, migration, verdict, &rows)?;
+            (moved, rows.done.into_inner())
         };
+        records.tables.check()?;
+        let is_converting = slices.is_unfinished();
+        records.store_slices(&instance.record, slices, moved.is_ok() || is_converting);
         let moved = match moved {
             Ok(moved) => moved,
+            Err(_) if is_converting => {
+                self.routing.await_conversion(&mut instance.record);
+                self.cache.put(handle, instance);
+                return Ok(Attempt::InHandler);
+            }
             Err(reason) => {
                 let is_in_handler = instance.view().has_running_handler();
                 self.cache.put(handle, instance);
@@ -415,22 +435,17 @@ impl Workers {
         let previous = self.routing.program_of(&instance)?;
         let postponed = self.routing.records.postponed_error(&previous, &instance);
         let record = &mut *instance.record;
-        record.step += 1;
-        record.program = program;
-        record.idle = None;
-        record.mailbox.offered = record.mailbox.first;
-        if postponed.is_none() {
-            record.failures = 0;
-        }
-        if !record.is_suspended() {
-            record.backoff_until_ms = None;
-        }
+        note_move(record, program, postponed.is_some());
         self.routing.records.remove_handler_errors(record)?;
         self.routing.records.export_spans(record, moved.spans);
         *instance.run = Some(moved.run);
         self.start_idle_timer(&mut instance, &facts);
         self.set_history_timer(&instance.record, &facts);
         let mut done = self.perform(&mut instance, &trigger, moved.effects, FactLog::default())?;
+        let records = &mut self.routing.records;
+        done.facts
+            .extend(records.store_commits(&mut instance.record, &moved.commits)?);
+        self.list_tables(&instance, true)?;
         let outcome = TurnOutcome::Waiting;
         self.routing.records.note_turn(
             &mut instance,
@@ -458,6 +473,20 @@ impl Workers {
             self.resume(handle, instance)?;
         }
         Ok(())
+    }
+}
+
+/// Updates the record of an instance whose run has moved to `program`.
+fn note_move(record: &mut InstanceRecord, program: ProgramId, keeps_failures: bool) {
+    record.step += 1;
+    record.program = program;
+    record.idle = None;
+    record.mailbox.offered = record.mailbox.first;
+    if !keeps_failures {
+        record.failures = 0;
+    }
+    if !record.is_suspended() {
+        record.backoff_until_ms = None;
     }
 }
 
@@ -506,6 +535,7 @@ impl Records {
         to: ProgramId,
         migration: &dyn Migration,
         verdict: Option<&[u8]>,
+        rows: &ConvertingRows<'_>,
     ) -> Result<Result<MigratedRun, String>, ShardError> {
         let context = Context {
             now_ms: self.now_ms,
@@ -520,6 +550,7 @@ impl Records {
                 .then_some(instance.record.cause.id.0),
             semantics: self.semantics,
             origin: None,
+            rows,
         };
         let Some(run) = instance.run.as_deref() else {
             return Ok(Err("it has no run".to_owned()));
@@ -528,13 +559,19 @@ impl Records {
             let moved = catch_unwind(AssertUnwindSafe(|| {
                 migration.migrate(run, unconverted, verdict, &context)
             }));
-            moved.unwrap_or_else(|_| Err("the migration has failed".to_owned()))
+            let moved = moved.unwrap_or_else(|_| Err("the migration has failed".to_owned()))?;
+            rows.check(
+                &moved.run.view().held_tables().unwrap_or_default(),
+                &moved.commits,
+            )?;
+            Ok(moved)
         };
         let moved = attempt(
             self.unconverted(&instance.record, run, to, migration)?
                 .as_deref(),
         );
         if moved.is_err()
+            && rows.done.borrow().is_empty()
             && !migration.is_reversal()
             && self.semantics.reverses_migrations()
             && let Some(frame) = query::frame_before_moves(&*self.store, &instance.record, to)?

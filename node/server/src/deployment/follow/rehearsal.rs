@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster::command::CheckedRun;
+use cluster::tables::ForeignRows;
 use cluster::{ProgramId, Rejection, codes};
 use futures::future::try_join_all;
 use sandbox::rehearsal::{
@@ -172,7 +173,8 @@ impl Deployment {
         moves: &Moves,
         migration: Option<&MigrationOptions>,
     ) -> Result<Rehearsed, GatewayError> {
-        match Box::pin(self.try_rehearsal(namespace, moves, migration)).await {
+        let rehearse = |rows| Box::pin(self.try_rehearsal(namespace, moves, migration, rows));
+        match self.gateway.with_rows(None, rehearse).await {
             Ok(report) => Ok(report.into()),
             Err(Failure::Cluster(error)) => Err(error),
             Err(Failure::Own(reason)) => {
@@ -214,6 +216,7 @@ impl Deployment {
         namespace: &Namespace,
         moves: &Moves,
         migration: Option<&MigrationOptions>,
+        rows: ForeignRows,
     ) -> Result<Report, Failure> {
         let (deadline, abort) = (Instant::now() + TIME_MAX, Abort(Arc::default()));
         let Some(mut change) = self
@@ -245,7 +248,7 @@ impl Deployment {
         if migration.is_some() {
             change.verdicts = Some(self.verdicts(&checks, deadline).await?);
         }
-        let settings = self.sandbox_settings();
+        let settings = self.sandbox_settings(rows);
         let is_aborted = Arc::clone(&abort.0);
         let mut rehearsal = until(deadline, &abort, move || {
             Rehearsal::new(change, &sample, settings, is_aborted)
@@ -299,8 +302,9 @@ impl Deployment {
         Ok(verdicts)
     }
 
-    fn sandbox_settings(&self) -> Settings {
+    fn sandbox_settings(&self, rows: ForeignRows) -> Settings {
         Settings {
+            foreign_rows: Some(rows),
             now_ms: self.gateway.now_ms(),
             limits: self.gateway.limits().clone(),
             semantics: self.gateway.system().semantics,

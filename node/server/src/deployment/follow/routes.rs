@@ -315,7 +315,11 @@ impl Deployment {
     ) -> Result<Migration, GatewayError> {
         let mut sweeps = Vec::new();
         for shard in std::mem::take(&mut planned.outdated).into_keys() {
-            sweeps.push(self.sweep_route_in(shard, follower, progress).boxed());
+            let sweep = async move {
+                self.sweep_route_in(shard, follower, progress).await?;
+                self.gateway.await_conversions(shard, &follower.name).await
+            };
+            sweeps.push(sweep.boxed());
         }
         if !sweeps.is_empty() {
             concurrently(SHARDS, sweeps).await?;

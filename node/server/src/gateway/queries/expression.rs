@@ -110,12 +110,17 @@ impl StateExpression {
         )
     }
 
-    /// Evaluates the expression on an instance.
+    /// Evaluates the expression on an instance or one of its rows. `more` are further properties of `w`.
     ///
     /// # Errors
     /// The message of the error that the expression threw.
-    pub fn eval_instance(&self, view: &InstanceView, states: &[Data]) -> Result<Data, String> {
-        self.value(instance_arguments(view, states), view.started_ms)
+    pub fn eval_instance(
+        &self,
+        view: &InstanceView,
+        subject: Data,
+        more: Vec<(&str, Data)>,
+    ) -> Result<Data, String> {
+        self.value(instance_arguments(view, subject, more), view.started_ms)
     }
 
     fn value(&self, config: Result<Data, vm::data::TooDeep>, now_ms: u64) -> Result<Data, String> {
@@ -140,6 +145,7 @@ impl StateExpression {
             input: None,
             cause: None,
             semantics: vm::semantics::LATEST,
+            rows: &vm::tables::NoRows,
         };
         let input = vm::Input::Start {
             config,
@@ -172,9 +178,12 @@ impl ExpressionCache {
 }
 
 /// Builds the expression's arguments for an instance.
-fn instance_arguments(view: &InstanceView, states: &[Data]) -> Result<Data, vm::data::TooDeep> {
-    let context = Data::object_from([
-        ("states", Data::array(states.to_vec())?),
+fn instance_arguments(
+    view: &InstanceView,
+    subject: Data,
+    more: Vec<(&str, Data)>,
+) -> Result<Data, vm::data::TooDeep> {
+    let context = [
         ("key", Data::text(view.address.key().unwrap_or_default())),
         (
             "status",
@@ -187,9 +196,12 @@ fn instance_arguments(view: &InstanceView, states: &[Data]) -> Result<Data, vm::
         ("failures", Data::Number(f64::from(view.failures))),
         ("waiting", Data::Number(view.mailbox as f64)),
         ("started", Data::Number(view.started_ms as f64)),
-    ])?;
-    let outermost = states.first().cloned().unwrap_or_default();
-    Data::object_from([("s", outermost), ("w", context)])
+    ];
+    let context = context
+        .into_iter()
+        .chain(more)
+        .map(|(name, value)| (name.into(), value));
+    Data::object_from([("s", subject), ("w", Data::object(context.collect())?)])
 }
 
 /// Builds the expression's arguments for a history step.

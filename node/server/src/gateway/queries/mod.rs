@@ -39,6 +39,7 @@ mod programs;
 mod records;
 pub(crate) mod rehearsal;
 mod routes;
+mod rows;
 pub(crate) mod select;
 mod story_calls;
 mod values;
@@ -68,6 +69,7 @@ pub use listing::{
 };
 use migration_check::MigrationTarget;
 use rehearsal::TakeSample;
+use rows::{IsConverting, ReadRows};
 
 pub use details::{
     Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, Resumable, SendTimes,
@@ -504,6 +506,6 @@ query!(Requests -> Vec<Option<query::calls::RequestStatus>>, tags(40, 40), |this
     this.0.iter().map(status).collect()
 });
 
-query!(Select -> Selected, tags(15, 14), long, |this, gateway, reader| {
+query!(Select -> Selected, tags(296, 296), long, |this, gateway, reader| {
     gateway.select_local(reader, this)
 });

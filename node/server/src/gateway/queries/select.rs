@@ -2,7 +2,10 @@
 //!
 //! Only matching rows cross the network. A page takes milliseconds, so a query does not starve other requests.
 
+mod members;
+
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -12,13 +15,17 @@ use cluster::query::{self, InstanceView, PointInTime, QueryError};
 use cluster::record::{InstanceStatus, TurnOutcome};
 use cluster::replay::Replay;
 use cluster::store::StateRead;
+use cluster::tables::PastRows;
 use serde::{Deserialize, Serialize};
 use transport::{Address, HybridTime};
-use vm::Data;
+use vm::tables::{PageRequest, Rows};
 use vm::worker::Phase;
+use vm::{Data, Program, QueryContext, QueryReader, Worker};
 
 use crate::gateway::replaying::{ENGINE, program_of};
 use crate::gateway::{Gateway, StateExpression};
+use members::Words;
+pub use members::with_members;
 
 /// The maximum number of instances scanned per page.
 const PAGE: usize = 256;
@@ -30,18 +37,46 @@ const STEPS: usize = 256;
 const GROUPS_MAX: usize = 10_000;
 
 /// A query over the instances of a worker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Select {
     /// The name of the worker.
     pub name: Address,
-    /// The last instance of the previous page.
-    pub after: Option<Address>,
-    /// A function of the state and the instance. For a match, it returns `[value, rank]` or `[group]`.
+    /// Whether that is the address of the only instance to read.
+    pub is_single: bool,
+    /// Where the previous page has ended.
+    pub after: Option<Position>,
+    /// A function of the state or the row, and of the instance. For a match, it returns `{ value, rank }` or `{ group, sum }`.
     pub expression: String,
+    /// The table whose rows are evaluated instead of the state.
+    pub table: Option<TableRange>,
     /// The time at which to evaluate the query, in Unix milliseconds; `None` for now.
     pub at_ms: Option<u64>,
     /// The maximum number of rows. Does not limit grouping.
     pub rows: usize,
+}
+
+/// A range of the rows in one table of each instance.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TableRange {
+    /// The field that holds the table.
+    pub field: String,
+    /// The index that orders the rows.
+    pub index: Option<String>,
+    /// The lowest key, or its beginning.
+    pub from: Option<Data>,
+    /// The highest key, or its beginning.
+    pub to: Option<Data>,
+    /// Whether the highest key comes first.
+    pub is_reversed: bool,
+}
+
+/// The last thing that a page has read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Position {
+    /// The instance.
+    pub instance: Address,
+    /// The encoded key of the row, if the instance has more.
+    pub row: Option<Vec<u8>>,
 }
 
 /// A page of query results.
@@ -49,16 +84,20 @@ pub struct Select {
 pub struct Selected {
     /// The number of instances scanned.
     pub scanned: u64,
-    /// The matching instances.
+    /// The number of rows scanned.
+    pub scanned_rows: u64,
+    /// The matching instances or rows.
     pub rows: Vec<Row>,
     /// The number of matches in each group, keyed by the group's JSON.
     pub groups: BTreeMap<String, u64>,
-    /// The number of instances for which the expression threw, and the first error.
+    /// The sum in each group.
+    pub sums: BTreeMap<String, f64>,
+    /// The number of instances or rows for which the expression threw, and the first error.
     pub threw: (u64, Option<String>),
     /// The number of instances whose history at `at_ms` is no longer retained.
     pub gone: u64,
     /// The cursor of the next page; `None` on the last page.
-    pub next: Option<Address>,
+    pub next: Option<Position>,
 }
 
 /// A matching instance.
@@ -66,6 +105,8 @@ pub struct Selected {
 pub struct Row {
     /// The instance.
     pub address: Address,
+    /// The key of the row, as JSON.
+    pub key: Option<String>,
     /// The selected value, as JSON.
     pub value: String,
     /// The value to rank by, if any.
@@ -75,11 +116,45 @@ pub struct Row {
 /// The program, snapshot and status of a run at a past step.
 type PastRun = (ProgramId, Option<Bytes>, InstanceStatus);
 
+struct Present {
+    view: InstanceView,
+    program: Arc<Program>,
+    run: Option<Worker>,
+}
+
+/// A page that is being filled.
+struct Scan<'a> {
+    select: &'a Select,
+    expression: &'a StateExpression,
+    words: Words<'a>,
+    context: QueryContext<'a>,
+    started: Instant,
+    page: Selected,
+}
+
 /// The state of an instance at the time of a query.
 enum InstanceAt {
-    Present(Box<InstanceView>, Vec<Data>),
+    Present(Box<Present>),
     NotStarted,
     Pruned,
+}
+
+/// Returns the instances that one page of a query may examine.
+fn candidates(reader: &dyn StateRead, select: &Select) -> Result<Vec<InstanceView>, QueryError> {
+    let (name, after) = (&select.name, select.after.as_ref());
+    Ok(match after {
+        Some(after) if after.row.is_some() => {
+            Vec::from_iter(query::instance(reader, &after.instance)?)
+        }
+        _ if select.is_single => Vec::from_iter(query::instance(reader, name)?),
+        _ => query::instances(
+            reader,
+            name.namespace(),
+            Some(name),
+            after.map(|it| &it.instance),
+            PAGE,
+        )?,
+    })
 }
 
 impl Gateway {
@@ -89,42 +164,59 @@ impl Gateway {
         reader: &dyn StateRead,
         select: &Select,
     ) -> Result<Selected, QueryError> {
-        let mut page = Selected::default();
         let expression = match self.expressions.get(&select.expression) {
             Ok(expression) => expression,
             Err(error) => {
-                page.threw = (1, Some(error.to_string()));
-                return Ok(page);
+                let threw = (1, Some(error.to_string()));
+                return Ok(Selected {
+                    threw,
+                    ..Selected::default()
+                });
             }
         };
-        let started = Instant::now();
-        let name = &select.name;
-        let found = query::instances(
-            reader,
-            name.namespace(),
-            Some(name),
-            select.after.as_ref(),
-            PAGE,
-        )?;
-        let is_last = found.len() < PAGE;
-        let all = found.len();
-        for (at, view) in found.into_iter().enumerate() {
-            let address = view.address.clone();
-            page.scanned += 1;
-            match self.instance_at(reader, view, select.at_ms)? {
-                InstanceAt::Present(view, states) => page.evaluate(&expression, &view, &states),
+        let rows = PastRows::new(reader);
+        let mut scan = Scan {
+            select,
+            expression: &expression,
+            words: Words::of(&select.expression),
+            context: QueryContext {
+                reader: QueryReader::Client,
+                now_ms: select.at_ms.unwrap_or_else(|| self.now_ms()),
+                limits: &self.limits,
+                semantics: vm::semantics::LATEST,
+                rows: &rows,
+            },
+            started: Instant::now(),
+            page: Selected::default(),
+        };
+        let after = select.after.as_ref();
+        let mut last_row = after.and_then(|it| it.row.clone());
+        let is_one = select.is_single || last_row.is_some();
+        let found = candidates(reader, select)?;
+        let is_last = select.is_single || !is_one && found.len() < PAGE;
+        let mut position = after.map(|it| Position {
+            row: None,
+            ..it.clone()
+        });
+        let mut remaining = found.len();
+        for view in found {
+            let (instance, last_row) = (view.address.clone(), last_row.take());
+            scan.page.scanned += u64::from(last_row.is_none());
+            let mut row = None;
+            match self.instance_at(reader, view, select.at_ms, &rows)? {
+                InstanceAt::Present(present) => row = scan.add(&present, last_row),
                 InstanceAt::NotStarted => {}
-                InstanceAt::Pruned => page.gone += 1,
+                InstanceAt::Pruned => scan.page.gone += 1,
             }
-            let is_full = page.rows.len() >= select.rows.max(1) || page.groups.len() >= GROUPS_MAX;
-            if at + 1 < all && (is_full || started.elapsed() > PAGE_TIME)
-                || at + 1 == all && !is_last
-            {
-                page.next = Some(address);
+            remaining -= usize::from(row.is_none());
+            let is_within = row.is_some();
+            position = Some(Position { instance, row });
+            if is_within || scan.is_over() {
                 break;
             }
         }
-        Ok(page)
+        scan.page.next = position.filter(|_| remaining > 0 || !is_last);
+        Ok(scan.page)
     }
 
     /// Returns the state of an instance at `at_ms`, or now.
@@ -133,6 +225,7 @@ impl Gateway {
         reader: &dyn StateRead,
         mut view: InstanceView,
         at_ms: Option<u64>,
+        rows: &dyn Rows,
     ) -> Result<InstanceAt, QueryError> {
         let step = match at_ms {
             // Hybrid logical time ensures that no instance shows an effect without its cause in another shard.
@@ -150,7 +243,7 @@ impl Gateway {
         }
         let is_past = step < view.step;
         if is_past {
-            let Some(then) = self.run_until(reader, &view, step)? else {
+            let Some(then) = self.run_until(reader, &view, step, rows)? else {
                 return Ok(InstanceAt::Pruned);
             };
             (view.program, view.snapshot, view.status) = then;
@@ -164,11 +257,11 @@ impl Gateway {
         if is_past && run.as_ref().is_some_and(|run| run.phase() != Phase::Ended) {
             view.status = InstanceStatus::Running;
         }
-        let states = run.map(|run| run.open_states());
-        Ok(InstanceAt::Present(
-            Box::new(view),
-            states.unwrap_or_default(),
-        ))
+        Ok(InstanceAt::Present(Box::new(Present {
+            view,
+            program,
+            run,
+        })))
     }
 
     /// Replays an instance up to `step`. Returns `None` if the required history was pruned or the replay differs.
@@ -177,6 +270,7 @@ impl Gateway {
         reader: &dyn StateRead,
         view: &InstanceView,
         step: u64,
+        rows: &dyn Rows,
     ) -> Result<Option<PastRun>, QueryError> {
         let mut replay = Replay::new(&ENGINE, view.address.clone(), self.limits.clone());
         replay.set_past_limits(query::limits_since(reader)?);
@@ -209,7 +303,7 @@ impl Gateway {
                     load(&mut replay, id)?;
                     program = Some(id);
                 }
-                if replay.step(*number, record).is_err() {
+                if replay.step(*number, record, rows).is_err() {
                     return Ok(None);
                 }
                 status = match record.outcome {
@@ -225,29 +319,129 @@ impl Gateway {
     }
 }
 
-impl Selected {
-    fn evaluate(&mut self, expression: &StateExpression, view: &InstanceView, states: &[Data]) {
-        let seen = match expression.eval_instance(view, states) {
-            Ok(seen) => seen,
-            Err(why) => {
-                self.threw.0 += 1;
-                self.threw
-                    .1
-                    .get_or_insert_with(|| format!("{}: {why}", view.address));
-                return;
+impl Scan<'_> {
+    fn is_over(&self) -> bool {
+        self.page.rows.len() >= self.select.rows.max(1)
+            || self.page.groups.len() >= GROUPS_MAX
+            || self.started.elapsed() > PAGE_TIME
+    }
+
+    /// Evaluates an instance. If the page ends within its table, returns the key of the last row.
+    fn add(&mut self, present: &Present, last_row: Option<Vec<u8>>) -> Option<Vec<u8>> {
+        let result = match (&self.select.table, &present.run) {
+            (None, _) => self.add_state(present).map(|()| None),
+            // An actor that has deleted itself has no rows.
+            (Some(range), Some(run)) if !run.is_deleted() => {
+                self.add_rows(&present.view, run, range, last_row)
             }
+            (Some(_), _) => Ok(None),
         };
-        match seen.as_array() {
-            Some([value, rank]) => self.rows.push(Row {
-                address: view.address.clone(),
-                value: value.to_json(),
-                rank: match rank {
-                    Data::Number(rank) => Some(*rank),
-                    _ => None,
-                },
-            }),
-            Some([group]) => *self.groups.entry(group.to_json()).or_default() += 1,
-            _ => {}
+        result.unwrap_or_else(|why| {
+            self.page.add_error(&present.view, &why);
+            None
+        })
+    }
+
+    fn add_state(&mut self, present: &Present) -> Result<(), String> {
+        let Present { view, program, run } = present;
+        let states = run.as_ref().map(Worker::open_states).unwrap_or_default();
+        let state = states.first().cloned().unwrap_or_default();
+        let members = run
+            .as_ref()
+            .map(|run| self.words.members(run, program, &state, &self.context));
+        let steps = run
+            .iter()
+            .filter(|_| self.words.contains("steps"))
+            .flat_map(|run| run.waiting_steps(program));
+        let more = [
+            ("states", Data::array(states)),
+            ("members", members.unwrap_or(Ok(Data::Undefined))),
+            ("steps", Data::array(steps.map(Data::text).collect())),
+        ];
+        let more = more
+            .into_iter()
+            .map(|(name, value)| value.map(|it| (name, it)));
+        let more = more
+            .collect::<Result<_, _>>()
+            .map_err(|error| error.to_string())?;
+        let seen = self.expression.eval_instance(view, state, more)?;
+        self.page.add_match(view, None, &seen)
+    }
+
+    fn add_rows(
+        &mut self,
+        view: &InstanceView,
+        run: &Worker,
+        range: &TableRange,
+        after: Option<Vec<u8>>,
+    ) -> Result<Option<Vec<u8>>, String> {
+        let mut request = PageRequest {
+            index: range.index.clone(),
+            from: range.from.clone(),
+            to: range.to.clone(),
+            is_reversed: range.is_reversed,
+            after,
+            limit: PAGE,
+        };
+        while let entries = run.page_of_table(&range.field, self.context.rows, &request)?
+            && !entries.is_empty()
+        {
+            for entry in entries {
+                let key = entry.own_key();
+                self.page.scanned_rows += 1;
+                let seen = entry.row.value().and_then(|row| {
+                    self.expression
+                        .eval_instance(view, row.to_plain(), vec![("row", key.clone())])
+                });
+                if let Err(why) = seen.and_then(|it| self.page.add_match(view, Some(&key), &it)) {
+                    self.page
+                        .add_error(view, &format!("the row {}: {why}", key.to_json()));
+                }
+                request.after = Some(entry.key.to_vec());
+                if self.is_over() {
+                    return Ok(request.after);
+                }
+            }
         }
+        Ok(None)
+    }
+}
+
+impl Selected {
+    fn add_error(&mut self, view: &InstanceView, why: &str) {
+        self.threw.0 += 1;
+        self.threw
+            .1
+            .get_or_insert_with(|| format!("{}: {why}", view.address));
+    }
+
+    fn add_match(
+        &mut self,
+        view: &InstanceView,
+        key: Option<&Data>,
+        seen: &Data,
+    ) -> Result<(), String> {
+        let part = |name| seen.property(name).cloned().unwrap_or_default();
+        let number = |name| match part(name) {
+            Data::Number(number) => Some(number),
+            _ => None,
+        };
+        if !seen.is_truthy() {
+            return Ok(());
+        }
+        if seen.property("sum").is_none() {
+            self.rows.push(Row {
+                address: view.address.clone(),
+                key: key.map(Data::to_json),
+                value: part("value").to_json(),
+                rank: number("rank"),
+            });
+            return Ok(());
+        }
+        let sum = number("sum").ok_or("the value to sum is no number")?;
+        let group = part("group").to_json();
+        *self.sums.entry(group.clone()).or_default() += sum;
+        *self.groups.entry(group).or_default() += 1;
+        Ok(())
     }
 }

@@ -152,7 +152,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         ContentsOf SharedProgram RecentPrograms ProgramsInUse RunningByProgram ActiveRoute CheckRoute SystemVersion
         SetAsideNames OutdatedInput OldCallers RequestCounts StoryCalls EarlyMessages
         Versions StoredRun FindMatching FindByLabel Resumable
-        Contacts Erasures Recipients Expired TakeSample
+        Contacts Erasures Recipients Expired TakeSample ReadRows IsConverting
     }
 }
 

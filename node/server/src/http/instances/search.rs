@@ -5,11 +5,17 @@
 
 use std::time::{Duration, Instant};
 
-use api::{JsonText, QueryPage, QueryRequest, QueryRowView};
+use api::{JsonText, QueryPage, QueryRequest, QueryRowView, QueryTable};
 use axum::Json;
 use axum::extract::State;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use transport::{Address, ShardId};
 
-use crate::gateway::{Consistency, GatewayError, Row, Select, StateExpression, address_cursor};
+use crate::gateway::{
+    Consistency, GatewayError, Position, Row, Select, Selected, StateExpression, TableRange,
+    address_cursor, with_members,
+};
 use crate::http::Context;
 use crate::http::request::{Body, PathParameters};
 
@@ -25,65 +31,123 @@ pub(in crate::http) async fn find(
 ) -> Result<Json<QueryPage>, GatewayError> {
     let request: QueryRequest = body.json()?;
     let gateway = context.gateway()?;
-    let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    let (first, mut after) = address_cursor(
-        name.namespace(),
-        Some(name.name()),
-        request.cursor.as_deref(),
-    )?;
-    let expression = expression(&request)?;
+    let name = gateway.address(path.namespace(), path.get("name"), request.key.as_deref())?;
+    let (first, after) = read_cursor(&name, request.cursor.as_deref())?;
     let limit = request.limit.clamp(1, ROWS_MAX);
-    let mut page = QueryPage::default();
-    let started = Instant::now();
-    for shard in gateway.shards().into_iter().filter(|shard| *shard >= first) {
+    let mut select = Select {
+        name: name.clone(),
+        is_single: request.key.is_some(),
+        after,
+        expression: expression(&request)?,
+        table: request.table.as_ref().map(table_range).transpose()?,
+        at_ms: request.at_ms,
+        rows: limit,
+    };
+    let shards = match request.key {
+        Some(_) => vec![gateway.shard_of(&name)?],
+        None => Vec::from_iter(gateway.shards().into_iter().filter(|shard| *shard >= first)),
+    };
+    let (mut page, started) = (QueryPage::default(), Instant::now());
+    for (at, shard) in shards.iter().enumerate() {
         loop {
             // Only a shard's first page needs a linearisable read, which brings the replica up to date for the rest.
-            let consistency = match after {
+            let consistency = match select.after {
                 None => Consistency::Linearisable,
                 Some(_) => Consistency::Local,
             };
-            let select = Select {
-                name: name.clone(),
-                after: after.take(),
-                expression: expression.clone(),
-                at_ms: request.at_ms,
-                rows: limit - page.rows.len(),
-            };
-            let found = gateway.query_shard(shard, select, consistency).await?;
-            page.looked_at += found.scanned;
-            page.gone += found.gone;
-            page.threw += found.threw.0;
-            page.threw_first = page.threw_first.take().or(found.threw.1);
-            for row in &found.rows {
-                page.rows.push(row_view(row)?);
-            }
-            for (group, count) in found.groups {
-                *page.groups.entry(group).or_default() += count;
-            }
+            select.rows = limit - page.rows.len();
+            let mut found = gateway
+                .query_shard(*shard, select.clone(), consistency)
+                .await?;
+            select.after = found.next.take();
+            add(&mut page, found, &request)?;
             // Only a first page that reaches the end can tell that a worker is unknown.
             let is_late =
-                (page.looked_at > 0 || found.next.is_some()) && started.elapsed() > PAGE_TIMEOUT;
+                (page.looked_at > 0 || select.after.is_some()) && started.elapsed() > PAGE_TIMEOUT;
             let is_over = page.rows.len() >= limit || is_late;
-            match found.next {
-                Some(last) if is_over => {
-                    let key = last.key().unwrap_or_default();
-                    page.next = Some(format!("{}:{}/{key}", shard.0, last.name()));
-                    return Ok(Json(page));
-                }
-                None if is_over && shard.0 + 1 < gateway.system().shard_count => {
-                    page.next = Some(format!("{}:{}", shard.0 + 1, name.name()));
-                    return Ok(Json(page));
-                }
-                None => break,
-                next => after = next,
-            }
+            page.next = match (&select.after, shards.get(at + 1)) {
+                (Some(last), _) if is_over => Some(write_cursor(*shard, last)),
+                (None, Some(next)) if is_over => Some(format!("{}:{}", next.0, name.name())),
+                (None, _) => break,
+                (Some(_), _) => continue,
+            };
+            return Ok(Json(page));
         }
     }
     // An undeployed worker may still have instances, so report an unknown worker only if there are none.
     if request.cursor.is_none() && page.looked_at == 0 {
+        if request.key.is_some() {
+            return Err(gateway.unknown_instance(&name).await);
+        }
         gateway.require_worker(&name).await?;
     }
     Ok(Json(page))
+}
+
+/// The key of a row, and a dot, precede the cursor of its instance.
+fn write_cursor(shard: ShardId, last: &Position) -> String {
+    let row = last
+        .row
+        .as_ref()
+        .map(|key| URL_SAFE_NO_PAD.encode(key) + ".");
+    let (name, key) = (
+        last.instance.name(),
+        last.instance.key().unwrap_or_default(),
+    );
+    format!("{}{}:{name}/{key}", row.unwrap_or_default(), shard.0)
+}
+
+fn read_cursor(
+    name: &Address,
+    cursor: Option<&str>,
+) -> Result<(ShardId, Option<Position>), GatewayError> {
+    let parts = cursor.and_then(|it| it.split_once('.'));
+    let parts = parts.and_then(|(row, rest)| Some((URL_SAFE_NO_PAD.decode(row).ok()?, rest)));
+    let (row, rest) = parts.unzip();
+    let (shard, after) = address_cursor(name.namespace(), Some(name.name()), rest.or(cursor))?;
+    // The address of a cursor must not lead a query for one instance to another.
+    if name.key().is_some() && after.as_ref().is_some_and(|it| it != name) {
+        return Err(GatewayError::BadRequest(
+            "the cursor belongs to another instance".to_owned(),
+        ));
+    }
+    Ok((shard, after.map(|instance| Position { instance, row })))
+}
+
+fn table_range(table: &QueryTable) -> Result<TableRange, GatewayError> {
+    let bound = |json: &Option<JsonText>| {
+        let bound = json
+            .as_ref()
+            .map(|it| vm::Data::from_plain_json(it.as_str(), &vm::Limits::default()));
+        bound
+            .transpose()
+            .map_err(|error| GatewayError::BadBody(error.to_string()))
+    };
+    Ok(TableRange {
+        field: table.field.clone(),
+        index: table.index.clone(),
+        from: bound(&table.from)?,
+        to: bound(&table.to)?,
+        is_reversed: table.reverse,
+    })
+}
+
+fn add(page: &mut QueryPage, found: Selected, request: &QueryRequest) -> Result<(), GatewayError> {
+    page.looked_at += found.scanned;
+    page.looked_at_rows += found.scanned_rows;
+    page.gone += found.gone;
+    page.threw += found.threw.0;
+    page.threw_first = page.threw_first.take().or(found.threw.1);
+    for row in &found.rows {
+        page.rows.push(row_view(row)?);
+    }
+    for (group, count) in found.groups {
+        *page.groups.entry(group).or_default() += count;
+    }
+    for (group, sum) in found.sums.into_iter().filter(|_| request.sum.is_some()) {
+        *page.sums.entry(group).or_default() += sum;
+    }
+    Ok(())
 }
 
 /// Combines the request's expressions into one, so that each instance is evaluated once.
@@ -93,21 +157,30 @@ fn expression(request: &QueryRequest) -> Result<String, GatewayError> {
         None => Ok(other.to_owned()),
     };
     let holds = one(&request.matches, "true")?;
-    let selected = match &request.by {
-        Some(_) => one(&request.by, "")?,
-        None => {
-            let value = one(&request.select, "s")?;
-            format!("{value}, {}", one(&request.top, "null")?)
-        }
+    let selected = if request.by.is_some() || request.sum.is_some() {
+        format!(
+            "group: {}, sum: {} ?? null",
+            one(&request.by, "null")?,
+            one(&request.sum, "0")?
+        )
+    } else {
+        format!(
+            "value: {}, rank: {}",
+            one(&request.select, "state")?,
+            one(&request.top, "null")?
+        )
     };
-    Ok(format!("(s, w) => {holds} ? [{selected}] : false"))
+    Ok(with_members(&format!("{holds} ? {{ {selected} }} : false")))
 }
 
 fn row_view(row: &Row) -> Result<QueryRowView, GatewayError> {
-    let value = JsonText::parse(&row.value);
+    let parse = |json: &str| {
+        JsonText::parse(json).map_err(|error| GatewayError::BadBody(error.to_string()))
+    };
     Ok(QueryRowView {
         instance: row.address.to_string(),
-        value: value.map_err(|error| GatewayError::BadBody(error.to_string()))?,
+        key: row.key.as_deref().map(parse).transpose()?,
+        value: parse(&row.value)?,
         rank: row.rank,
     })
 }

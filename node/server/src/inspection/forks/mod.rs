@@ -227,7 +227,10 @@ impl Inspection {
     ) -> Result<(ForkSetup, ForkResult), GatewayError> {
         for _ in 0..ROUNDS_MAX {
             let permit = self.replay_permits.acquire().await;
-            let (back, forked) = run(forking).await?;
+            let (back, forked) = self
+                .gateway
+                .with_rows(None, |rows| run(forking, rows))
+                .await?;
             drop(permit);
             forking = back;
             let new = self
@@ -425,7 +428,11 @@ fn change(own: &mut ForkedInstance, changes: &ForkChanges) -> Result<(), Gateway
     Ok(())
 }
 
-async fn run(forking: ForkSetup) -> Result<(ForkSetup, ForkResult), GatewayError> {
+async fn run(
+    mut forking: ForkSetup,
+    rows: cluster::tables::ForeignRows,
+) -> Result<(ForkSetup, ForkResult), GatewayError> {
+    forking.rows = Some(rows);
     let is_abandoned = Arc::clone(&forking.is_aborted);
     let mut ran = tokio::task::spawn_blocking(move || {
         let forked = forking.run();

@@ -72,10 +72,14 @@ fn view(url: &str) -> anyhow::Result<ClusterView> {
 }
 
 pub(super) fn client(url: &str) -> anyhow::Result<Client> {
+    client_in(url, "default")
+}
+
+pub(super) fn client_in(url: &str, namespace: &str) -> anyhow::Result<Client> {
     Ok(Client::new(&ClientArguments {
         url: url.to_owned(),
         output: Output::Table,
-        namespace: "default".to_owned(),
+        namespace: namespace.to_owned(),
         authority: Authority::from_environment()?,
     }))
 }

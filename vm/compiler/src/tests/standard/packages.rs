@@ -36,6 +36,7 @@ pub(super) fn evaluate(files: &[(&str, &str)], imports: &str, expression: &str) 
         input: None,
         cause: None,
         semantics: vm::semantics::LATEST,
+        rows: &vm::tables::NoRows,
     };
     let (config, outbox) = (Data::Undefined, None);
     match vm::turn(

@@ -189,6 +189,7 @@ impl Run<'_> {
                 } else {
                     self.semantics
                 },
+                rows: &vm::tables::NoRows,
             };
             let done = turn(self.program, &mut worker, input, &context);
             done.effects.iter().for_each(|effect| world.perform(effect));

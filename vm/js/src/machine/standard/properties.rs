@@ -456,6 +456,9 @@ impl<'p> Machine<'p> {
                 return self.frozen_error(&format!("{verb} '{key}'"), hint);
             }
             Class::Proxy => "the proxy has rejected the change",
+            Class::Object | Class::Array if node.has(Flags::FROZEN) => {
+                "the object belongs to a row of a table; change it in `update(key, row => { … })`, or change a copy"
+            }
             _ if node.has(Flags::NOT_EXTENSIBLE) => {
                 "the object is frozen, sealed or not extensible"
             }

@@ -97,6 +97,9 @@ impl<'p> Machine<'p> {
         if freezing.is_inside(identity) {
             return Err(CopyError::unsendable("a circular reference"));
         }
+        if self.node(id).class == Class::Table {
+            return Err(CopyError::unsendable("a table instead of its rows"));
+        }
         if let Some(found) = self.describe_instance(id)? {
             let json = self.freeze_part(&object, freezing);
             let json = self

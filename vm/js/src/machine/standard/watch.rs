@@ -45,6 +45,7 @@ impl HeapNode {
                 | Class::RegExp
                 | Class::Map
                 | Class::Set
+                | Class::Table
                 | Class::WeakMap
                 | Class::WeakSet
                 | Class::ArrayBuffer

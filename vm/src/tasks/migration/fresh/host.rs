@@ -1,9 +1,12 @@
 //! [`MigrationHost`]: what initialisers and `migrate` functions can use.
 
+use std::cell::RefCell;
+
 use crate::commands::durations::duration_ms_under;
 use crate::functions::RunHost;
 use crate::program::Program;
 use crate::protocol::{RunCore, TurnContext};
+use crate::tables::{Access, OPERATION_PREFIX, Rows, Session};
 use js::codes;
 use js::data::value::{HostRef, Value};
 use js::data::{Data, Symbolic};
@@ -13,7 +16,11 @@ use js::machine::host::Host;
 use js::text::Text;
 
 /// Provides the time of the migration, random values and the instance's address, but nothing that has an effect.
-pub(in crate::tasks::migration) struct MigrationHost<'a>(RunHost<'a>);
+pub(in crate::tasks::migration) struct MigrationHost<'a> {
+    run: RunHost<'a>,
+    rows: &'a dyn Rows,
+    tables: RefCell<Session>,
+}
 
 impl<'a> MigrationHost<'a> {
     /// Returns `None` if the code must depend only on its arguments.
@@ -30,7 +37,11 @@ impl<'a> MigrationHost<'a> {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&context.seed).update(&program.hash().0);
         hasher.finalize_xof().fill(&mut context.seed);
-        Some(MigrationHost(RunHost::new(core, &context)))
+        Some(MigrationHost {
+            run: RunHost::new(core, &context),
+            rows: context.rows,
+            tables: RefCell::default(),
+        })
     }
 }
 
@@ -41,12 +52,25 @@ impl<'p> Host<'p> for MigrationHost<'_> {
         name: &Text,
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
+        if let Some(name) = name
+            .as_ascii()
+            .and_then(|it| it.strip_prefix(OPERATION_PREFIX))
+        {
+            return Session::run(
+                &self.tables,
+                machine,
+                self.rows,
+                Access::Migrate,
+                name,
+                arguments,
+            );
+        }
         let first = arguments
             .first()
             .and_then(|it| Some(it.as_text()?.to_string_lossy()));
         match (name.as_ascii().unwrap_or_default(), first.as_deref()) {
             ("address", Some("self")) => {
-                Ok(machine.value(self.0.resolve(Symbolic::Itself).unwrap_or_default()))
+                Ok(machine.value(self.run.resolve(Symbolic::Itself).unwrap_or_default()))
             }
             // A stub converts its `timeout`. Each of its calls checks the range.
             ("duration", _) => {
@@ -60,7 +84,7 @@ impl<'p> Host<'p> for MigrationHost<'_> {
             }
             // `randomUUID` asks for the record of the running method, and there is none.
             ("earlierProgress", _) => Ok(Value::Undefined),
-            ("worker", _) => self.0.api(machine, name, arguments),
+            ("worker", _) => self.run.api(machine, name, arguments),
             _ => Err(Trap::fatal(
                 codes::STAGE,
                 "a new field or variable, or `migrate`, cannot send, wait, schedule or create a state; do that in a \
@@ -75,23 +99,23 @@ impl<'p> Host<'p> for MigrationHost<'_> {
         function: HostRef,
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
-        self.0.call(machine, function, arguments)
+        self.run.call(machine, function, arguments)
     }
 
     fn resolve(&self, symbolic: Symbolic) -> Option<Data> {
-        self.0.resolve(symbolic)
+        self.run.resolve(symbolic)
     }
 
     fn now_ms(&self) -> Result<f64, Trap> {
-        self.0.now_ms()
+        self.run.now_ms()
     }
 
     fn random_bits(&self) -> Result<u64, Trap> {
-        self.0.random_bits()
+        self.run.random_bits()
     }
 
     fn secure_bytes(&self, bytes: &mut [u8]) -> Result<(), Trap> {
-        self.0.secure_bytes(bytes)
+        self.run.secure_bytes(bytes)
     }
 
     fn print(&self, _: String) {}

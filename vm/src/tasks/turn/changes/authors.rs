@@ -32,6 +32,7 @@ pub(super) fn author_of(machine: &Machine<'_>, target: HeapId) -> Option<Author>
         return (!is_engine).then_some(Author::Library);
     };
     match origin {
+        _ if node.class == Class::Table => Some(Author::Script),
         // The engine moves `lastIndex` in a mere search.
         FileOrigin::Script if node.class == Class::RegExp => Some(Author::Library),
         FileOrigin::Script => Some(Author::Script),

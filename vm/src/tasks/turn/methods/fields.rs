@@ -154,7 +154,8 @@ impl<'p> Scheduler<'_, 'p> {
                 | Class::DataView
                 | Class::ArrayBuffer
         );
-        is_data && details.is_none_or(|it| it.origin == FileOrigin::Script)
+        node.class == Class::Table
+            || is_data && details.is_none_or(|it| it.origin == FileOrigin::Script)
     }
 
     /// Undoes this turn's changes to the fields and to the data that they hold, if it has repeated a step. Nodes are

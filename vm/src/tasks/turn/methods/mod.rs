@@ -8,7 +8,7 @@ mod fields;
 mod originals;
 mod progress;
 
-pub(super) use originals::{keep_original, originals_of};
+pub(super) use originals::{keep_original, may_undo_changes, originals_of};
 
 use super::Scheduler;
 use js::data::Data;

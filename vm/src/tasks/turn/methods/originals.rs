@@ -38,6 +38,17 @@ pub(in crate::tasks::turn) fn originals_of(machine: &Machine<'_>, task: HeapId) 
     property(machine, retry, "originals")?.as_node()
 }
 
+/// Returns whether the method in a scope is a retry that has originals, which it may yet restore.
+pub(in crate::tasks::turn) fn may_undo_changes(machine: &Machine<'_>, method: HeapId) -> bool {
+    let task = machine
+        .node(method)
+        .slot(js::image::layout::scope::TASK)
+        .as_node();
+    let retry = task.and_then(|it| property(machine, it, "retry")?.as_node());
+    let has = |retry, name| property(machine, retry, name).is_some_and(|it| it.as_node().is_some());
+    retry.is_some_and(|it| has(it, "originals") || has(it, "doubles"))
+}
+
 fn current(machine: &Machine<'_>, target: HeapId, key: &Slot) -> Slot {
     let node = machine.node(target);
     match key {
@@ -107,10 +118,10 @@ fn contents(node: &HeapNode) -> Vec<&Slot> {
 }
 
 fn has_contents(node: &HeapNode) -> bool {
-    use Class::{Array, ArrayBuffer, DataView, Date, Map, Object, Set, TypedArray};
+    use Class::{Array, ArrayBuffer, DataView, Date, Map, Object, Set, Table, TypedArray};
     matches!(
         node.class,
-        Object | Array | Date | Map | Set | ArrayBuffer | TypedArray | DataView
+        Object | Array | Date | Map | Set | Table | ArrayBuffer | TypedArray | DataView
     )
 }
 
@@ -244,6 +255,14 @@ impl<'p> Scheduler<'_, 'p> {
         };
         let whole = value.as_node().filter(|_| *key == Slot::Undefined);
         let whole = whole.map(|id| self.machine.node(id).clone());
+        // The store cannot return to the rows of an earlier turn.
+        let stored = |node: &HeapNode| crate::tables::Table::of(node).map(|it| it.stored);
+        if whole
+            .as_ref()
+            .is_some_and(|it| stored(it) != stored(self.machine.node(target)))
+        {
+            return false;
+        }
         let node = self.machine.node_mut(target);
         if let Some(whole) = whole {
             // The flags of the instance belong to the scheduler.

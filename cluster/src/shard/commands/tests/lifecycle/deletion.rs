@@ -122,7 +122,7 @@ fn a_deletion_survives_restarts_is_not_repeated_and_replays() {
         .add_program(view.program, &program.encode().into())
         .unwrap();
     for (step, record) in query::history(bench.shard.store(), &instance, 1, 100).unwrap() {
-        replay.step(step, &record).unwrap();
+        replay.step(step, &record, &vm::tables::NoRows).unwrap();
     }
     assert_eq!(replay.replayed().first_difference, None);
     assert_eq!(replay.snapshot(), view.snapshot);

@@ -293,7 +293,7 @@ fn a_reloaded_and_a_replayed_run_know_the_key_that_was_sent() {
     let id = ProgramId(program.hash().0);
     replay.add_program(id, &program.encode().into()).unwrap();
     for (step, record) in query::history(bench.shard.store(), &instance, 1, 100).unwrap() {
-        replay.step(step, &record).unwrap();
+        replay.step(step, &record, &vm::tables::NoRows).unwrap();
     }
     assert_eq!(replay.replayed().first_difference, None);
     assert_eq!(replay.snapshot(), bench.view("Unsure/1").unwrap().snapshot);

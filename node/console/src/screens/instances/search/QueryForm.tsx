@@ -7,6 +7,12 @@ import { columnsOf } from "./request";
 
 const CODE_INPUT = { classNames: { input: "mono" }, spellCheck: false, autoComplete: "off", autoCapitalize: "off" };
 
+const OPTIONAL_INPUTS = [
+  { name: "table", label: "Rows of the table", placeholder: "visits" },
+  { name: "by", label: "Group by", placeholder: "s.day" },
+  { name: "sum", label: "Sum", placeholder: "s.cents" },
+] as const;
+
 function ColumnInputs(props: { columns: string[]; onChange: (columns: string[]) => void }): ReactElement {
   const { columns, onChange } = props;
   return (
@@ -49,7 +55,13 @@ interface QueryFormProps {
 }
 
 export function QueryForm({ params, onRun }: QueryFormProps): ReactElement {
-  const inUrl = { expression: params.expression ?? "", columns: params.columns ? columnsOf(params) : [""] };
+  const inUrl = {
+    expression: params.expression ?? "",
+    columns: params.columns ? columnsOf(params) : [""],
+    table: params.table ?? "",
+    by: params.by ?? "",
+    sum: params.sum ?? "",
+  };
   const [draft, setDraft] = useState(inUrl);
   const [source, setSource] = useState(JSON.stringify(inUrl));
   if (source !== JSON.stringify(inUrl)) {
@@ -60,7 +72,7 @@ export function QueryForm({ params, onRun }: QueryFormProps): ReactElement {
     <form
       onSubmit={(event) => {
         event.preventDefault();
-        onRun({ expression: draft.expression, columns: draft.columns.filter((column) => column.trim()).join("\n") });
+        onRun({ ...draft, columns: draft.columns.filter((column) => column.trim()).join("\n") });
       }}
     >
       <Stack gap="sm">
@@ -77,10 +89,26 @@ export function QueryForm({ params, onRun }: QueryFormProps): ReactElement {
             Run query
           </Button>
         </Group>
-        <ColumnInputs columns={draft.columns} onChange={(columns) => setDraft({ ...draft, columns })} />
+        <Group gap="xs">
+          {OPTIONAL_INPUTS.map(({ name, label, placeholder }) => (
+            <TextInput
+              key={name}
+              {...CODE_INPUT}
+              label={label}
+              placeholder={placeholder}
+              value={draft[name]}
+              onChange={(event) => setDraft({ ...draft, [name]: event.currentTarget.value })}
+              flex="0 1 240px"
+            />
+          ))}
+        </Group>
+        {!draft.by.trim() && !draft.sum.trim() && (
+          <ColumnInputs columns={draft.columns} onChange={(columns) => setDraft({ ...draft, columns })} />
+        )}
         <Text size="xs" c="dimmed">
-          Expressions are JavaScript and run on the node. <Code>s</Code> is the state; <Code>w</Code> has the fields
-          key, status, step (the turn number), failures, waiting (the mailbox size), started and states.
+          Expressions are JavaScript and run on the node. <Code>s</Code> is the instance with its getters, or a row.{" "}
+          <Code>w</Code> has the fields key, status, step (the turn number), steps (those in which it waits), failures,
+          waiting (the mailbox size), started and states.
         </Text>
       </Stack>
     </form>

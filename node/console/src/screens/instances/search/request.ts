@@ -15,10 +15,17 @@ export interface StateQuerySpec {
   /** One expression for each column. */
   columns: string[];
   atMs: number | undefined;
+  /** The table whose rows are evaluated instead of the states. */
+  table: string | undefined;
+  /** With one of these expressions, the result has groups instead of rows. */
+  by: string | undefined;
+  sum: string | undefined;
 }
 
 export interface ResultRow {
   address: string;
+  /** The key of a table's row. */
+  key: unknown;
   status: string;
   startedMs: number;
   values: unknown[];
@@ -58,7 +65,14 @@ export function querySpec(params: UrlParams, now: number): StateQuerySpec {
     conditions,
     columns: columns.length > 0 ? columns : ["s"],
     atMs,
+    table: params.table?.trim() || undefined,
+    by: params.by?.trim() || undefined,
+    sum: params.sum?.trim() || undefined,
   };
+}
+
+export function isGrouped({ by, sum }: StateQuerySpec): boolean {
+  return by !== undefined || sum !== undefined;
 }
 
 /** Returns an expression in `s` and `w` for text that may also be a function. */
@@ -71,29 +85,37 @@ function conjunction(conditions: string[]): string | undefined {
 }
 
 /** Returns the request for the first page. */
-export function queryRequest({ conditions, columns, atMs }: StateQuerySpec): Schemas["QueryRequest"] {
+export function queryRequest({ conditions, columns, atMs, table, by, sum }: StateQuerySpec): Schemas["QueryRequest"] {
   const where = conjunction(conditions);
   return {
     where: where && toFunction(where),
     select: `(s, w) => [w.status, w.started, ${columns.map(operand).join(", ")}]`,
+    by: by && toFunction(by),
+    sum: sum && toFunction(sum),
+    table: table === undefined ? undefined : { field: table },
     at_ms: atMs,
     limit: 100,
   };
 }
 
 /** Unpacks the value that `queryRequest` selects. */
-export function resultRow({ instance, value }: Schemas["QueryRowView"]): ResultRow {
+export function resultRow({ instance, key, value }: Schemas["QueryRowView"]): ResultRow {
   const [status, started, ...values]: unknown[] = Array.isArray(value) ? value : [];
-  return { address: instance, status: String(status), startedMs: Number(started), values };
+  return { address: instance, key, status: String(status), startedMs: Number(started), values };
 }
 
 /** Returns the equivalent `troupe query` command. */
-export function queryCommand({ worker, conditions, columns, atMs }: StateQuerySpec): string {
+export function queryCommand(spec: StateQuerySpec): string {
+  const { worker, conditions, columns, atMs } = spec;
+  const select = columns.length > 1 ? `[${columns.map(operand).join(", ")}]` : columns[0];
   return troupe(
     "query",
     worker,
     option("--where", conjunction(conditions)),
-    option("--select", columns.length > 1 ? `[${columns.map(operand).join(", ")}]` : columns[0]),
+    option("--table", spec.table),
+    !isGrouped(spec) && option("--select", select),
+    option("--by", spec.by),
+    option("--sum", spec.sum),
     atMs !== undefined && option("--at", new Date(atMs).toISOString()),
   );
 }

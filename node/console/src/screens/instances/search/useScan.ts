@@ -8,10 +8,29 @@ import { queryRequest, resultRow, type ResultRow, type StateQuerySpec } from "./
 /** The number of matches after which a scan waits for the user to continue it. */
 const ROWS_PER_RUN = 500;
 
+export interface Group {
+  /** The value of `by`, as JSON. */
+  json: string;
+  count: number;
+  sum: number;
+}
+
+function groupsOf(pages: Schemas["QueryPage"][]): Group[] {
+  const groups = new Map<string, Group>();
+  for (const page of pages) {
+    for (const [json, count] of Object.entries(page.groups ?? {})) {
+      const known = groups.get(json) ?? { json, count: 0, sum: 0 };
+      groups.set(json, { json, count: known.count + count, sum: known.sum + (page.sums?.[json] ?? 0) });
+    }
+  }
+  return [...groups.values()].toSorted((a, b) => a.json.localeCompare(b.json, "en", { numeric: true }));
+}
+
 export interface Scan {
   status: "idle" | "running" | "stopped" | "done" | "failed";
   error: Error | null;
   rows: ResultRow[];
+  groups: Group[];
   totals: Pick<Required<Schemas["QueryPage"]>, "looked_at" | "threw" | "gone">;
   firstThrown: string | undefined;
   /** Scans from the start. `spec` may be one that the caller is about to switch to. */
@@ -68,6 +87,7 @@ export function useScan(spec: StateQuerySpec): Scan {
     status,
     error: isRunning ? null : error,
     rows,
+    groups: groupsOf(pages),
     totals: { looked_at: sum("looked_at"), threw: sum("threw"), gone: sum("gone") },
     firstThrown: pages.find((page) => page.threw_first)?.threw_first ?? undefined,
     start(next) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use cluster::record::{DisplayStatus, InstanceCounts};
+use cluster::record::{DisplayStatus, InstanceCounts, ProblemKind};
 use cluster_raft::Groups;
 use cluster_raft::state_machine::activity::WorkerActivity;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -94,6 +94,7 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
         }
     }
     encode_services(out, groups)?;
+    encode_near_limit(out, groups)?;
     encode_unresolved(out, groups)
 }
 
@@ -217,11 +218,26 @@ fn encode_services(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Res
     Ok(())
 }
 
+fn encode_near_limit(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
+    let help = "Instances whose state or table is near its size limit, by the `code` of that limit";
+    let mut family =
+        out.encode_descriptor("troupe_instances_near_limit", help, None, MetricType::Gauge)?;
+    for ((worker, code), count) in groups.problem_counts(ProblemKind::NearLimit) {
+        let labels = [
+            ("namespace", worker.namespace().as_str()),
+            ("worker", worker.name()),
+            ("code", &code),
+        ];
+        ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
+    }
+    Ok(())
+}
+
 fn encode_unresolved(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
     let help = "Unresolved side effects that have not been dismissed, by `kind`, once per instance and line";
     let mut family =
         out.encode_descriptor("troupe_unresolved_effects", help, None, MetricType::Gauge)?;
-    for ((worker, kind), count) in groups.unresolved() {
+    for ((worker, kind), count) in groups.problem_counts(ProblemKind::Unresolved) {
         let labels = [
             ("namespace", worker.namespace().as_str()),
             ("worker", worker.name()),

@@ -359,3 +359,10 @@ fn group_by_property<'p>(
     }
     Ok(Value::Node(object))
 }
+
+impl Machine<'_> {
+    /// Does what `Object.freeze` does.
+    pub fn make_read_only(&mut self, object: crate::data::value::HeapId) -> Result<(), Trap> {
+        restrict(self, &Value::Node(object), Integrity::Frozen).map(drop)
+    }
+}
