@@ -166,8 +166,48 @@ export interface Wire {
     type: string;
     value?: Wire["JsonText"] | null;
   };
+  QueryPage: {
+    gone?: number;
+    groups?: {
+      [key: string]: number;
+    };
+    looked_at: number;
+    looked_at_rows?: number;
+    next?: string | null;
+    rows: Wire["QueryRowView"][];
+    sums?: {
+      [key: string]: number;
+    };
+    threw?: number;
+    threw_first?: string | null;
+  };
+  QueryRequest: {
+    at_ms?: number | null;
+    by?: string | null;
+    cursor?: string | null;
+    key?: string | null;
+    limit?: number;
+    select?: string | null;
+    sum?: string | null;
+    table?: Wire["QueryTable"] | null;
+    top?: string | null;
+    where?: string | null;
+  };
   QueryResultView: {
     value?: Wire["JsonText"] | null;
+  };
+  QueryRowView: {
+    instance: string;
+    key?: Wire["JsonText"] | null;
+    rank?: number | null;
+    value: Wire["JsonText"];
+  };
+  QueryTable: {
+    field: string;
+    from?: Wire["JsonText"] | null;
+    index?: string | null;
+    reverse?: boolean;
+    to?: Wire["JsonText"] | null;
   };
   ReactiveView: {
     error?: Wire["JsonText"] | null;

@@ -9,7 +9,7 @@ use vm::source::Source;
 /// The number of files after which all are forgotten.
 const FILES_MAX: usize = 8192;
 
-/// The results of one function that depends only on a file and on the limit of its nesting.
+/// The results of one function that depends only on a file and on the limits.
 pub(crate) struct Memo<T>(Mutex<BTreeMap<[u8; 32], Arc<T>>>);
 
 impl<T> Memo<T> {
@@ -28,7 +28,7 @@ impl<T> Memo<T> {
         compute: impl FnOnce() -> T,
     ) -> Arc<T> {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(&limits.nesting_depth.to_le_bytes());
+        hasher.update(&serde_json::to_vec(limits).unwrap_or_default());
         hasher.update(blake3::hash(source.name.as_bytes()).as_bytes());
         let key = hasher.update(source.text.as_bytes()).finalize().into();
         if let Some(known) = self.known().get(&key) {
