@@ -31,9 +31,12 @@ WITHOUT_OUTPUT = {
     "E0352": "needs a restart with a second script",
     "E0360": "only a stored program causes it",
     "E0363": "only a stored program causes it",
+    "E0370": "only a node stores tables",
+    "E0371": "only a node stores tables",
     "E0380": "a node searches for deadlocks",
     "E0406": "needs hundreds of nested brackets",
     "E0407": "needs megabytes of source",
+    "E0414": "only a node stores tables",
     "E0420": "needs hundreds of files",
     "E0421": "needs megabytes of files",
 }

@@ -163,10 +163,17 @@ impl Coverage {
         for (old, new) in scripts.successions() {
             for replacement in scripts.outline(old).replacements(&scripts.outline(new)) {
                 if !self.has_judged(&replacement) {
+                    // A reader that keeps its code may never receive the new form, so it is the weakest example.
+                    let after = scripts.outline(new);
+                    let readers = after.units.get(&replacement.unit).map(|it| &it.workers);
+                    let (old_readers, others): (Vec<_>, Vec<_>) =
+                        holders.iter().partition(|holder| {
+                            !holder.is_moved
+                                && readers.is_some_and(|it| it.contains(holder.address.name()))
+                        });
+                    let mut examples = others.into_iter().chain(old_readers);
                     findings.extend(
-                        holders
-                            .iter()
-                            .find_map(|it| judge(scripts, [old, new], &replacement, it)),
+                        examples.find_map(|it| judge(scripts, [old, new], &replacement, it)),
                     );
                 }
             }

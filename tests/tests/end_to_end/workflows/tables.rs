@@ -113,7 +113,7 @@ fn a_growing_actor_is_announced_and_its_limit_suspends_the_caller() {
         "import { actor, remote, workflow } from 'troupe';
 export const Log = actor(class {
   lines = [];
-  add(mib) { for (let n = 0; n < mib; n++) this.lines.push(String(this.lines.length).padEnd(1 << 20)); }
+  add(mib) { for (let n = 0; n < mib * 16; n++) this.lines.push(String(1000 + this.lines.length).repeat(1 << 14)); }
 });
 export const Order = workflow(() => remote(Log, 1).add(6));",
     );
