@@ -8,8 +8,8 @@ from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
 from troupe._listing import Filter
-from troupe._search import Group, Match, Scan
 from troupe._operations import Address, Decision, Delivery, EraseOptions, Operations
+from troupe._search import Group, Match, Scan
 from troupe._stubs import Handlers, Stub
 from troupe._transport import Transport
 from troupe._user_tokens import UserGrant, UserLimits, UserToken, encode_request
