@@ -9,6 +9,17 @@ import { dirname, join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 
+/** Sends a request until the node admits it. On a slow machine, a burst of starts is answered with 429. */
+async function admitted(send) {
+  const deadline = Date.now() + 60_000;
+  for (;;) {
+    const response = await send();
+    if (response.status !== 429 || Date.now() > deadline) return response;
+    await response.body?.cancel();
+    await new Promise(resolve => setTimeout(resolve, 200));
+  }
+}
+
 /** Deploys `entry.js` of `files`, and calls `test` with functions that run a workflow and a command. */
 export async function withDevNode({ binary, files, hosts, variables = {}, packages }, test) {
   const directory = mkdtempSync(join(tmpdir(), "troupe-dev-node-"));
@@ -30,7 +41,7 @@ export async function withDevNode({ binary, files, hosts, variables = {}, packag
     options.env.TROUPE_URL = url;
     const run = async (name, key, config) => {
       const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ key, config }) };
-      const started = await fetch(`${url}/v1/workers/${name}/instances`, request);
+      const started = await admitted(() => fetch(`${url}/v1/workers/${name}/instances`, request));
       deepStrictEqual(started.ok, true, `${await started.text()}\n${log.join("")}`);
       const outcome = await (await fetch(`${url}/v1/workers/${name}/instances/${key}/result?wait=60000`)).json();
       deepStrictEqual(outcome.status, "completed", `${name}/${key}: ${JSON.stringify(outcome)}\n${log.join("")}`);
