@@ -1,7 +1,7 @@
 //! The stored form of actors' tables, and the ports through which the VM reads it.
 //!
 //! The store has the latest rows of a table, and with each retained step what undoes its commit. A shard reads only the
-//! latest version. All other readers have a copy of a heap, and [read its version](PastRows) while the shard goes on.
+//! latest version. All other readers have a copy of a heap, and [read its version](PastRows) while the shard continues.
 
 mod past;
 mod records;

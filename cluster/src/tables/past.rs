@@ -1,4 +1,4 @@
-//! [`PastRows`]: reads any retained version of a table, while its shard goes on changing it.
+//! [`PastRows`]: reads any retained version of a table, while its shard continues to change it.
 //!
 //! A page of the latest rows is read first, and the table's version afterwards. The undos up to that version then cover every
 //! change that the page can have.

@@ -23,7 +23,7 @@ pub(crate) const OPERATION_PREFIX: &str = "table.";
 /// The cost of reaching the store. It is the same for a cached row, because replicas must count alike.
 const LOOKUP_INSTRUCTIONS: u64 = 1000;
 
-/// What the running code may do with tables.
+/// The permissions of the running code for tables.
 #[derive(Clone, Copy)]
 pub(crate) enum Access {
     /// A getter, a query or a predicate only reads them.

@@ -1,4 +1,4 @@
-//! What scripts can do with a table, and what is refused.
+//! Tests the operations on tables and their errors.
 
 use std::sync::Arc;
 

@@ -19,7 +19,7 @@ struct Known {
     gaps: Gaps,
 }
 
-/// What a shard keeps in memory about tables. None of it affects a result.
+/// The in-memory state of the tables of a shard. None of it affects a result.
 #[derive(Default)]
 pub(crate) struct Tables {
     /// False if no instance has ever listed a table, which saves a read whenever one starts or is removed.
