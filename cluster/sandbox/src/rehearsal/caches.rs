@@ -3,38 +3,11 @@
 //! The scene is played again with the variables of the modules in their initial state. If an output does not depend on that under
 //! the deployed release, but does under the new one, then the new code would compute something else than it finds there.
 
-use vm::Data;
-
 use super::finding::Finding;
-use super::outcome::{Outcome, Output};
+use super::outcome::{Outcome, Place};
 use super::ruins::quote;
 use super::rules::{Comparison, is_same};
 use super::world::Holder;
-
-/// An instance, one of its outputs with a number, and the path of a part.
-type Place<'a> = (&'a String, &'a Output, usize, &'a String);
-
-fn part_at<'a>(outcome: &'a Outcome, place: Place<'_>) -> Option<&'a Data> {
-    let (instance, output, number, path) = place;
-    match output {
-        Output::Result => outcome.replies.get(instance)?.get(number)?.get(path),
-        _ => (outcome.outputs.get(&(instance.clone(), output.clone()))?).get(path),
-    }
-}
-
-fn places(outcome: &Outcome) -> Vec<Place<'_>> {
-    let mut places = Vec::new();
-    for ((instance, output), parts) in &outcome.outputs {
-        places.extend(parts.keys().map(|path| (instance, output, 0, path)));
-    }
-    for (instance, replies) in &outcome.replies {
-        for (number, parts) in replies.iter().enumerate() {
-            let paths = parts.keys();
-            places.extend(paths.map(|path| (instance, &Output::Result, number, path)));
-        }
-    }
-    places
-}
 
 impl<'a> Comparison<'a> {
     /// Returns an instance of the scene that takes changed top-level variables to the new code.
@@ -62,12 +35,12 @@ impl<'a> Comparison<'a> {
                 .cloned(),
         );
         let names = (!names.is_empty()).then(|| names.join("` or `"))?;
-        places(self.old).into_iter().find_map(|place| {
-            let (stale, fresh) = (part_at(self.mixed, place), part_at(mixed_cleared, place)?);
-            if is_same(stale, Some(fresh)) || !is_same(part_at(self.old, place), part_at(old_cleared, place)) {
+        self.old.places().into_iter().find_map(|place| {
+            let (stale, fresh) = (self.mixed.part_at(place), mixed_cleared.part_at(place)?);
+            if is_same(stale, Some(fresh)) || !is_same(self.old.part_at(place), old_cleared.part_at(place)) {
                 return None;
             }
-            let (instance, output, ..) = place;
+            let Place { instance, output, .. } = place;
             let worker = keeper.address.name();
             Some(Finding {
                 cause: format!("the cache {names}"),

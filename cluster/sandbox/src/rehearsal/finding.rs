@@ -2,6 +2,11 @@
 
 use std::fmt;
 
+use transport::Address;
+
+use super::outcome::Output;
+use super::scripts::worker_of;
+
 /// A reason to refuse a deploy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
@@ -22,6 +27,27 @@ impl fmt::Display for Finding {
             write!(out, "\n    {line}")?;
         }
         Ok(())
+    }
+}
+
+/// An output in which Mixed differs from both releases.
+pub(super) struct Deviation {
+    pub(super) instance: String,
+    output: Output,
+    effect: String,
+}
+
+impl Deviation {
+    pub(super) fn new((instance, output): &(String, Output), effect: String) -> Deviation {
+        Deviation {
+            instance: instance.clone(),
+            output: output.clone(),
+            effect,
+        }
+    }
+
+    fn cause(&self) -> String {
+        format!("{} {}", worker_of(&self.instance), self.output)
     }
 }
 
@@ -85,7 +111,7 @@ impl Finding {
     }
 
     /// The deploy initializes a variable of a module again, which an actor has changed.
-    pub(super) fn reset_variable(instance: &transport::Address, name: &str) -> Finding {
+    pub(super) fn reset_variable(instance: &Address, name: &str) -> Finding {
         Finding {
             cause: format!("the variable {name}"),
             problem: format!(
@@ -95,6 +121,38 @@ impl Finding {
             remedy: format!(
                 "keep the declaration until a deploy has copied the value to a field; if it is to start again, raise the \
                  option `version` of {}",
+                instance.name()
+            ),
+        }
+    }
+
+    /// A run on older code and the new code together do something that neither release does.
+    pub(super) fn mixed_run(run: &Address, deviation: Deviation) -> Finding {
+        Finding {
+            cause: deviation.cause(),
+            problem: format!(
+                "{run} keeps its old code, and goes wrong together with the new code, although each release is right by itself"
+            ),
+            effect: Some(deviation.effect),
+            remedy: "keep the meaning of the values that they exchange, or move the waiting runs with `troupe deploy --migrate`"
+                .to_owned(),
+        }
+    }
+
+    /// The new code gives another meaning to values that the deployed code has stored.
+    pub(super) fn changed_meaning(instance: &Address, deviation: &Deviation) -> Finding {
+        Finding {
+            cause: deviation.cause(),
+            problem: format!(
+                "the new code misreads values that the deployed code has stored for {instance}"
+            ),
+            effect: Some(format!(
+                "{}, on which both releases agree",
+                deviation.effect
+            )),
+            remedy: format!(
+                "keep the meaning of the stored values, or convert them with a new `version` and `migrate`; if the difference \
+                 is intended, only raise the option `version` of {}",
                 instance.name()
             ),
         }

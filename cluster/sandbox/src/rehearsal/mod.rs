@@ -1,7 +1,8 @@
 //! Rehearses a deploy: runs copies of instances under the deployed release and under the new one, and compares what they do.
 //!
 //! A [`Sample`] is copied into three [worlds](world). Each [scene](scenes) continues one instance in a copy of each world, and
-//! the [rules] compare the outcomes. The code that no scene has reached is [judged by its source](unreached).
+//! the [rules] compare the outcomes. Some instances are also [built again](reenactment) under each release. The code that no
+//! scene has reached is [judged by its source](unreached).
 //! `docs/decisions/0155-rehearsals.md` has the reasons.
 
 mod answers;
@@ -12,6 +13,8 @@ mod finding;
 mod mixtures;
 mod orphans;
 mod outcome;
+mod past;
+mod reenactment;
 mod ruins;
 mod rules;
 mod sample;
@@ -34,10 +37,10 @@ use crate::{SandboxError, Settings};
 use director::Director;
 use outcome::Outcome;
 use rules::Comparison;
-use scenes::{Cue, Scene};
+use scenes::{Act, Cue, Scene};
 use scripts::Scripts;
 use unreached::Coverage;
-use world::Worlds;
+use world::{Release, Worlds};
 
 pub use finding::Finding;
 pub use sample::{Sample, SampleRequest, SampledInstance};
@@ -93,7 +96,7 @@ pub struct Report {
 pub struct Rehearsal {
     scripts: Scripts,
     worlds: Worlds,
-    scenes: VecDeque<Scene>,
+    scenes: VecDeque<Act>,
     /// The instances that have been loaded or sought, as `NAME/KEY`.
     known: BTreeSet<String>,
     called: usize,
@@ -154,48 +157,69 @@ impl Rehearsal {
     /// # Errors
     /// If a world cannot be copied.
     pub fn play(&mut self) -> Result<Progress, SandboxError> {
-        while let Some(scene) = self.scenes.front().cloned() {
-            let old = self.worlds.play(&self.worlds.old, &scene)?;
-            let missing = self.missing(&old);
-            if !missing.is_empty() && !self.is_aborted() {
-                return Ok(Progress::Needs(missing));
-            }
-            let mixed = self.worlds.play(&self.worlds.mixed, &scene)?;
-            if self.is_aborted() {
-                break;
-            }
-            let comparison =
-                Comparison::new(&self.scripts, &self.worlds.holders, &scene, [&old, &mixed]);
-            let mut findings = comparison.findings();
-            if findings.is_empty() {
-                findings.extend(comparison.orphan());
-            }
-            if findings.is_empty()
-                && let Some(keeper) = comparison.keeper_of_variables()
-            {
-                let cleared = self.worlds.play_cleared(&self.scripts, &scene)?;
-                let stale = comparison.stale_cache(keeper, &cleared);
-                findings.extend(stale.filter(|_| !self.is_aborted()));
-            }
-            if findings.is_empty() && comparison.may_be_wrong_mixture() {
-                if self.scripts.change.verdicts.is_none() {
-                    return Ok(Progress::NeedsVerdicts);
+        while let Some(act) = self.scenes.front().cloned() {
+            let known = self.findings.len();
+            match act {
+                Act::Scene(scene) => {
+                    if let Some(need) = self.play_scene(&scene)? {
+                        return Ok(need);
+                    }
                 }
-                let new = self.worlds.play_migrated(&self.scripts, &scene)?;
-                findings.extend(
-                    comparison
-                        .wrong_mixture(&new)
-                        .filter(|_| !self.is_aborted()),
-                );
+                // The other findings name a line, and a misread value often has both effects.
+                Act::Reenactment(_) if known > 0 => {}
+                Act::Reenactment(it) => {
+                    let finding = reenactment::play(&self.worlds, &self.scripts, &it)?;
+                    self.findings.extend(finding);
+                }
             }
-            self.findings.extend(findings);
-            if !matches!(scene.cue, Cue::Start(..)) {
-                self.coverage
-                    .add(&self.scripts, &comparison, [&old, &mixed]);
+            // An aborted scene lacks turns.
+            if self.is_aborted() {
+                self.findings.truncate(known);
+                break;
             }
             self.scenes.pop_front();
         }
         Ok(Progress::Done)
+    }
+
+    /// Plays and judges a scene, or returns what it needs first.
+    fn play_scene(&mut self, scene: &Scene) -> Result<Option<Progress>, SandboxError> {
+        let old = self
+            .worlds
+            .play(&self.worlds.old, Release::Deployed, scene)?;
+        let missing = self.missing(&old);
+        if !missing.is_empty() && !self.is_aborted() {
+            return Ok(Some(Progress::Needs(missing)));
+        }
+        let mixed = self.worlds.play(&self.worlds.mixed, Release::Next, scene)?;
+        if self.is_aborted() {
+            return Ok(None);
+        }
+        let comparison =
+            Comparison::new(&self.scripts, &self.worlds.holders, scene, [&old, &mixed]);
+        let mut findings = comparison.findings();
+        if findings.is_empty() {
+            findings.extend(comparison.orphan());
+        }
+        if findings.is_empty()
+            && let Some(keeper) = comparison.keeper_of_variables()
+        {
+            let cleared = self.worlds.play_cleared(&self.scripts, scene)?;
+            findings.extend(comparison.stale_cache(keeper, &cleared));
+        }
+        if findings.is_empty() && comparison.may_be_wrong_mixture() {
+            if self.scripts.change.verdicts.is_none() {
+                return Ok(Some(Progress::NeedsVerdicts));
+            }
+            let new = self.worlds.play_migrated(&self.scripts, scene)?;
+            findings.extend(comparison.wrong_mixture(&new));
+        }
+        self.findings.extend(findings);
+        if !matches!(scene.cue, Cue::Start(..)) {
+            self.coverage
+                .add(&self.scripts, &comparison, [&old, &mixed]);
+        }
+        Ok(None)
     }
 
     fn is_aborted(&self) -> bool {

@@ -40,7 +40,7 @@ pub(super) enum Output {
     Request(String, usize),
     Getter(String),
     Fields,
-    /// The result of a method or a run. Only its ruined parts are recorded.
+    /// The result of a method or a run.
     Result,
 }
 
@@ -73,7 +73,13 @@ pub(super) fn parts_of(value: &Data) -> Parts {
                     add(parts, &format!("{path}{dot}{name}"), item);
                 }
             }
-            Data::Map(_) | Data::Set(_) | Data::Error(_) => {}
+            // A path appears in findings, so it has the position of an entry instead of its key.
+            Data::Map(map) => {
+                for (at, (_, item)) in map.entries().iter().enumerate().take(PARTS_MAX) {
+                    add(parts, &format!("{path}[{at}]"), item);
+                }
+            }
+            Data::Set(_) | Data::Error(_) => {}
             scalar => drop(parts.insert(path.to_owned(), scalar.clone())),
         }
     }
@@ -128,4 +134,65 @@ pub(super) struct Outcome {
     pub(super) is_blind: bool,
     /// Whether an instance has used up its turns.
     pub(super) is_cut: bool,
+}
+
+/// The position of a scalar in an outcome.
+#[derive(Clone, Copy)]
+pub(super) struct Place<'a> {
+    pub(super) instance: &'a String,
+    pub(super) output: &'a Output,
+    /// The number of earlier results, if the output is one.
+    number: usize,
+    pub(super) path: &'a String,
+}
+
+impl Outcome {
+    /// Returns whether the scene has run to its end on recorded answers.
+    pub(super) fn is_whole(&self) -> bool {
+        !self.is_blind && !self.is_cut
+    }
+
+    /// Returns the places of all outputs, and then of all results.
+    pub(super) fn places(&self) -> Vec<Place<'_>> {
+        let outputs = self.outputs.iter();
+        let outputs = outputs.map(|((instance, output), parts)| (instance, output, 0, parts));
+        let results = self.replies.iter().flat_map(|(instance, replies)| {
+            let numbered = replies.iter().enumerate();
+            numbered.map(move |(number, parts)| (instance, &Output::Result, number, parts))
+        });
+        let mut places = Vec::new();
+        for (instance, output, number, parts) in outputs.chain(results) {
+            places.extend(parts.keys().map(|path| Place {
+                instance,
+                output,
+                number,
+                path,
+            }));
+        }
+        places
+    }
+
+    fn parts_at(&self, place: Place<'_>) -> Option<&Parts> {
+        match place.output {
+            Output::Result => self.replies.get(place.instance)?.get(place.number),
+            output => self.outputs.get(&(place.instance.clone(), output.clone())),
+        }
+    }
+
+    pub(super) fn part_at(&self, place: Place<'_>) -> Option<&Data> {
+        self.parts_at(place)?.get(place.path)
+    }
+
+    /// Returns whether the outcome shows what is at a place, or that nothing is.
+    pub(super) fn covers(&self, place: Place<'_>) -> bool {
+        self.parts_at(place)
+            .is_some_and(|parts| parts.contains_key(place.path) || parts.len() < PARTS_MAX)
+    }
+
+    /// Returns whether the output of a place has the top-level property in which the place lies.
+    pub(super) fn has_property_of(&self, place: Place<'_>) -> bool {
+        let property = |path: &'_ str| path.split(['.', '[']).next().map(str::to_owned);
+        let mut paths = self.parts_at(place).into_iter().flat_map(Parts::keys);
+        paths.any(|path| property(path) == property(place.path))
+    }
 }

@@ -21,10 +21,10 @@ use super::world::Holder;
 type Reads = BTreeSet<(ProgramId, Read)>;
 
 /// A part of an output that differs between Old and Mixed.
-pub(super) struct Difference<'a> {
-    pub(super) key: &'a (String, Output),
-    pub(super) path: &'a str,
-    pub(super) old: &'a Data,
+struct Difference<'a> {
+    key: &'a (String, Output),
+    path: &'a str,
+    old: &'a Data,
     mixed: Option<&'a Data>,
 }
 
@@ -370,7 +370,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Iterates over the differences within the outputs that both worlds have, those of requests first.
-    pub(super) fn differences(&self) -> impl Iterator<Item = Difference<'a>> {
+    fn differences(&self) -> impl Iterator<Item = Difference<'a>> {
         let mixed = &self.mixed.outputs;
         let mut outputs = Vec::from_iter(
             self.old

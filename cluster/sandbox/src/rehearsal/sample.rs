@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use cluster::query::callers::{candidates, waiting_messages};
 use cluster::query::{self, InstanceView, QueryError};
-use cluster::record::{DisplayStatus, Fact, InstanceStatus, TurnInput};
+use cluster::record::{DisplayStatus, Fact, HistoryRecord, InstanceStatus, TurnInput};
 use cluster::store::StateRead;
 use cluster::{Body, ProgramId};
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,7 @@ use vm::worker::{Changes, Records};
 use vm::{Data, Intent, Program, Worker};
 
 use super::destination::Destination;
+use super::past::{FIRST_MAX, Past, method_of};
 
 /// The number of a worker's instances whose records are read, and of those whose state is decoded.
 const LISTED_MAX: usize = 512;
@@ -26,6 +27,8 @@ const BYTES_MAX: usize = 4 << 20;
 /// The number of instances in a sample, and of one worker's.
 const INSTANCES_MAX: usize = 96;
 const OF_WORKER_MAX: usize = 16;
+/// The number of an actor's instances that are kept although they resemble each other, because their values differ.
+pub(super) const OF_ACTOR_MIN: usize = 6;
 /// The number of a worker's ended runs whose histories are read, and the number of steps of any instance.
 const ENDED_MAX: usize = 4;
 const STEPS_MAX: u64 = 64;
@@ -61,6 +64,8 @@ pub struct SampledInstance {
     pub view: InstanceView,
     /// Some of its timers, each with its due time.
     pub(super) timers: Vec<(u64, u64)>,
+    pub(super) past: Past,
+    pub(super) is_actor: bool,
     features: BTreeSet<Feature>,
 }
 
@@ -82,12 +87,6 @@ pub struct Sample {
 fn feature(of: impl std::fmt::Debug) -> Feature {
     let hash = blake3::hash(format!("{of:?}").as_bytes());
     std::array::from_fn(|at| hash.as_bytes()[at])
-}
-
-/// Returns the method that a client or a worker calls. The runtime's own messages are not meant to be repeated.
-fn method_of(message: &Data) -> Option<String> {
-    let (method, _) = vm::methods::call_in(message)?;
-    (!method.starts_with('#') && message.property("schedule").is_none()).then_some(method)
 }
 
 impl SampledInstance {
@@ -123,6 +122,7 @@ impl SampleRequest {
                     .extend(self.copy(reader, programs, address)?);
             }
             sample.limit_size();
+            sample.add_histories(reader)?;
             return Ok(sample);
         }
         let (mut after, mut ended) = (None::<Address>, Vec::new());
@@ -140,15 +140,10 @@ impl SampleRequest {
             }
         }
         sample.thin_out();
-        let views = Vec::from_iter(
-            sample
-                .instances
-                .iter()
-                .map(|it| (it.view.address.clone(), it.view.step)),
-        );
-        for (address, step) in ended.into_iter().chain(views) {
-            sample.add_history(reader, &address, step)?;
+        for (address, step) in ended {
+            sample.add_history(&address, latest_steps(reader, &address, step)?);
         }
+        sample.add_histories(reader)?;
         self.add_waiting(&mut sample, reader)?;
         Ok(sample)
     }
@@ -257,6 +252,8 @@ impl SampleRequest {
         }
         Ok(Some(SampledInstance {
             features: self.features(reader, &run, &program, !timers.is_empty()),
+            past: Past::default(),
+            is_actor: program.is_actor(&view.worker),
             view,
             timers,
         }))
@@ -355,11 +352,22 @@ impl Sample {
             .sort_by_key(|it| std::cmp::Reverse(it.features.len()));
         let (mut covered, mut counts) = (BTreeSet::new(), BTreeMap::<String, usize>::new());
         let mut ranked = Vec::new();
+        let mut similar = Vec::new();
         for instance in std::mem::take(&mut self.instances) {
             let count = counts.entry(instance.view.worker.clone()).or_default();
             if *count < OF_WORKER_MAX && !instance.features.is_subset(&covered) {
                 covered.extend(instance.features.iter().copied());
                 ranked.push((*count, instance));
+                *count += 1;
+            } else if instance.is_actor {
+                similar.push(instance);
+            }
+        }
+        similar.sort_by_key(|it| std::cmp::Reverse(it.view.step));
+        for instance in similar {
+            let count = counts.entry(instance.view.worker.clone()).or_default();
+            if *count < OF_ACTOR_MIN {
+                ranked.push((OF_WORKER_MAX + *count, instance));
                 *count += 1;
             }
         }
@@ -382,22 +390,29 @@ impl Sample {
         });
     }
 
-    fn add_history(
-        &mut self,
-        reader: &dyn StateRead,
-        address: &Address,
-        last: u64,
-    ) -> Result<(), QueryError> {
+    fn add_histories(&mut self, reader: &dyn StateRead) -> Result<(), QueryError> {
+        for at in 0..self.instances.len() {
+            let view = &self.instances[at].view;
+            let (address, run) = (view.address.clone(), view.run);
+            let latest = latest_steps(reader, &address, view.step)?;
+            let mut first = Vec::new();
+            if view.step >= STEPS_MAX {
+                first = query::history(reader, &address, 0, FIRST_MAX)?;
+                first.retain(|(number, _)| latest.first().is_some_and(|(it, _)| number < it));
+            }
+            let steps = first.iter().chain(&latest).map(|(_, step)| step);
+            self.instances[at].past = Past::of(steps.filter(|step| step.run == run));
+            self.add_history(&address, latest);
+        }
+        Ok(())
+    }
+
+    fn add_history(&mut self, address: &Address, steps: Vec<(u64, HistoryRecord)>) {
         let mut destinations = BTreeMap::new();
         let is_kept = |body: &Body, count: usize| {
             body.bytes().len() <= BODY_BYTES_MAX && count < 4 * MESSAGES_MAX
         };
-        for (_, step) in query::history(
-            reader,
-            address,
-            last.saturating_sub(STEPS_MAX - 1),
-            STEPS_MAX as usize,
-        )? {
+        for (_, step) in steps {
             match step.input {
                 TurnInput::Message { body, .. } if is_kept(&body, self.calls.len()) => {
                     if let Some(method) = body.data().ok().as_ref().and_then(method_of) {
@@ -428,8 +443,16 @@ impl Sample {
                 }
             }
         }
-        Ok(())
     }
+}
+
+fn latest_steps(
+    reader: &dyn StateRead,
+    address: &Address,
+    last: u64,
+) -> Result<Vec<(u64, HistoryRecord)>, QueryError> {
+    let first = last.saturating_sub(STEPS_MAX - 1);
+    query::history(reader, address, first, STEPS_MAX as usize)
 }
 
 fn is_success(answer: &Body) -> bool {

@@ -6,7 +6,7 @@ use transport::{Address, Namespace};
 use vm::Data;
 use vm::methods::{History, Signature};
 
-use super::sample::OF_METHOD_MAX;
+use super::sample::{OF_ACTOR_MIN, OF_METHOD_MAX};
 use super::scripts::Scripts;
 use super::{Sample, SampledInstance};
 use crate::event::data;
@@ -33,6 +33,25 @@ pub(super) enum Cue {
 pub(super) struct Scene {
     pub(super) instance: Address,
     pub(super) cue: Cue,
+    pub(super) sequels: Sequels,
+}
+
+/// The calls of each workflow, which the runs that a scene has started get when nothing else is left to do.
+pub(super) type Sequels = BTreeMap<String, Vec<Data>>;
+
+/// Scenes for an instance that is [built again](super::reenactment) from its inputs.
+#[derive(Clone)]
+pub(super) struct Reenactment {
+    /// The position of the instance in the sample.
+    pub(super) instance: usize,
+    pub(super) cues: Vec<Cue>,
+    pub(super) sequels: Sequels,
+}
+
+#[derive(Clone)]
+pub(super) enum Act {
+    Scene(Scene),
+    Reenactment(Reenactment),
 }
 
 /// A sandbox has only the default namespace.
@@ -121,16 +140,53 @@ fn start_like(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) ->
             run.config().clone(),
             calls(scripts, sample, instance, 0).unwrap_or_default(),
         ),
+        sequels: Sequels::new(),
     })
 }
 
-/// Returns the scenes, the most telling first.
-pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Scene> {
+/// Returns the first instances of each worker, with their positions.
+fn first_of_each(sample: &Sample, count_max: usize) -> Vec<(usize, &SampledInstance)> {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    let instances = sample.instances.iter().enumerate();
+    Vec::from_iter(instances.filter(|(_, instance)| {
+        let count = counts.entry(&instance.view.worker).or_default();
+        *count += 1;
+        *count <= count_max
+    }))
+}
+
+fn reenactments(scripts: &Scripts, sample: &Sample) -> Vec<Act> {
+    if scripts.successions().iter().all(|(old, new)| old == new) {
+        return Vec::new();
+    }
+    let mut instances = first_of_each(sample, OF_ACTOR_MIN);
+    instances
+        .retain(|(_, it)| !it.is_actor || scripts.change.activated.contains_key(&it.view.worker));
+    let runs = first_of_each(sample, 1)
+        .into_iter()
+        .filter(|(_, it)| !it.is_actor);
+    let sequels = Sequels::from_iter(
+        runs.filter_map(|(_, it)| Some((it.view.worker.clone(), calls(scripts, sample, it, 0)?))),
+    );
+    let reenactment = |(at, instance)| {
+        let calls = calls(scripts, sample, instance, 0).into_iter().flatten();
+        Act::Reenactment(Reenactment {
+            instance: at,
+            sequels: sequels.clone(),
+            cues: Vec::from_iter([Cue::Time].into_iter().chain(calls.map(Cue::Borrowed))),
+        })
+    };
+    instances.into_iter().map(reenactment).collect()
+}
+
+/// Returns the acts, the most telling first.
+pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Act> {
     let scene = |address, cue| {
-        Some(Scene {
+        Some(Act::Scene(Scene {
             instance: local(address)?,
             cue,
-        })
+            sequels: Sequels::new(),
+        }))
     };
     let mut scenes = VecDeque::from_iter(
         sample
@@ -144,14 +200,9 @@ pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Scene> {
             .values()
             .filter_map(|(to, body)| scene(to, Cue::Waiting(data(body)))),
     );
-    let mut counts = BTreeMap::<&str, usize>::new();
-    let called = Vec::from_iter(sample.instances.iter().filter(|instance| {
-        let count = counts.entry(&instance.view.worker).or_default();
-        *count += 1;
-        *count <= CALLED_MAX
-    }));
+    let called = first_of_each(sample, CALLED_MAX);
     for age in 0..OF_METHOD_MAX {
-        for instance in &called {
+        for (_, instance) in &called {
             let calls = calls(scripts, sample, instance, age).into_iter().flatten();
             scenes.extend(
                 calls.filter_map(|call| scene(&instance.view.address, Cue::Borrowed(call))),
@@ -159,8 +210,13 @@ pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Scene> {
             scenes.extend(
                 (age == 0)
                     .then(|| start_like(scripts, sample, instance))
-                    .flatten(),
+                    .flatten()
+                    .map(Act::Scene),
             );
+        }
+        // The scenes so far have loaded the actors that the runs call.
+        if age == 0 {
+            scenes.extend(reenactments(scripts, sample));
         }
     }
     scenes

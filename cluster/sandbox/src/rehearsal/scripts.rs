@@ -28,12 +28,15 @@ pub(super) fn worker_of(instance: &str) -> &str {
 
 pub(super) struct Scripts {
     pub(super) change: Change,
+    /// Whether the deploy moves the waiting runs.
+    pub(super) migrates: bool,
     outlines: RefCell<BTreeMap<ProgramId, Arc<Outline>>>,
 }
 
 impl Scripts {
     pub(super) fn new(change: Change) -> Scripts {
         Scripts {
+            migrates: change.verdicts.is_some(),
             change,
             outlines: RefCell::default(),
         }

@@ -11,6 +11,7 @@ use cluster::command::{Activate, CheckedRun, Command, Migrate, MigrateChecked, O
 use cluster::engine::{Effect, Engine};
 use cluster::outcome::{Migrated, Outcome as Applied};
 use cluster::query::{self, InstanceView, QueryError};
+use cluster::record::InstanceStatus;
 use cluster::{ProgramId, ShardError};
 use transport::{Address, Namespace};
 use vm::migration::Verdict;
@@ -27,6 +28,14 @@ use crate::recording::engine::{RecordedEngine, Runs, Supervisor};
 use crate::{InjectedMessage, Sandbox, SandboxError, Settings};
 
 pub(super) type World = Sandbox<Answers>;
+
+/// The release that a world runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Release {
+    Deployed,
+    /// The new one, alone or beside old runs.
+    Next,
+}
 
 /// An instance as the deploy leaves it.
 pub(super) struct Holder {
@@ -49,8 +58,8 @@ pub(super) struct Worlds {
     new: OnceCell<World>,
     /// Worlds whose instances have the initial values in the variables of their modules. They too are built on demand.
     cleared: OnceCell<Box<Worlds>>,
-    instances: Vec<SampledInstance>,
-    director: Arc<Director>,
+    pub(super) instances: Vec<SampledInstance>,
+    pub(super) director: Arc<Director>,
     runs: Arc<Runs>,
 }
 
@@ -62,7 +71,7 @@ fn bare(name: &str) -> Option<Address> {
     Address::bare(Namespace::default(), name).ok()
 }
 
-fn activate<'a>(
+pub(super) fn activate<'a>(
     world: &mut World,
     names: impl IntoIterator<Item = (&'a String, &'a ProgramId)>,
 ) -> Result<(), SandboxError> {
@@ -107,7 +116,7 @@ fn sweep(world: &mut World, scripts: &Scripts) -> Result<(), SandboxError> {
 }
 
 /// Applies the commands of the real deploy.
-fn deploy(world: &mut World, scripts: &Scripts) -> Result<(), SandboxError> {
+pub(super) fn deploy(world: &mut World, scripts: &Scripts) -> Result<(), SandboxError> {
     let change = &scripts.change;
     for (name, route) in change
         .routes
@@ -142,6 +151,27 @@ fn deploy(world: &mut World, scripts: &Scripts) -> Result<(), SandboxError> {
     sweep(world, scripts)
 }
 
+/// Sets the clock of a world, unless it is later already.
+pub(super) fn advance(world: &mut World, to_ms: u64) -> Result<(), SandboxError> {
+    let elapsed_ms = to_ms.saturating_sub(world.settings.now_ms);
+    world.advance(elapsed_ms.max(world.clock_ms))
+}
+
+fn empty(
+    scripts: &Scripts,
+    settings: Settings,
+    director: &Arc<Director>,
+    runs: &Arc<Runs>,
+) -> Result<World, SandboxError> {
+    let engine = Arc::new(RecordedEngine(Arc::clone(runs)));
+    let mut world = Sandbox::with_engine(settings, Answers(Arc::clone(director)), engine)?;
+    for program in scripts.change.programs.values() {
+        director.observe(program);
+        world.deploy(program, &[])?;
+    }
+    Ok(world)
+}
+
 impl Worlds {
     pub(super) fn new(
         scripts: &Scripts,
@@ -151,15 +181,7 @@ impl Worlds {
     ) -> Result<Worlds, SandboxError> {
         let runs = Arc::new(Runs::supervised_by(Arc::clone(&director) as _));
         let engine: Arc<dyn Engine> = Arc::new(RecordedEngine(Arc::clone(&runs)));
-        let mut old = Sandbox::with_engine(
-            settings,
-            Answers(Arc::clone(&director)),
-            Arc::clone(&engine),
-        )?;
-        for program in scripts.change.programs.values() {
-            director.observe(program);
-            old.deploy(program, &[])?;
-        }
+        let mut old = empty(scripts, settings, &director, &runs)?;
         for instance in instances {
             restore(&mut old, &runs, scripts, instance)?;
         }
@@ -251,7 +273,7 @@ impl Worlds {
         Ok(())
     }
 
-    fn run_of(
+    pub(super) fn run_of(
         &self,
         world: &World,
         address: &Address,
@@ -270,20 +292,43 @@ impl Worlds {
             .map(|run| (view, run)))
     }
 
-    fn copy(&self, world: &World) -> Result<World, SandboxError> {
+    pub(super) fn copy(&self, world: &World) -> Result<World, SandboxError> {
         let engine = Arc::new(RecordedEngine(Arc::clone(&self.runs)));
         world.duplicate(Answers(Arc::clone(&self.director)), engine)
     }
 
+    /// Returns a world that has all programs, but no instance and no deployed worker.
+    pub(super) fn empty(&self, scripts: &Scripts, now_ms: u64) -> Result<World, SandboxError> {
+        let settings = Settings {
+            now_ms,
+            ..self.old.settings.clone()
+        };
+        empty(scripts, settings, &self.director, &self.runs)
+    }
+
+    /// Fires the timers of a scene that are due until a time.
+    pub(super) fn fire_timers(&self, world: &mut World, until_ms: u64) -> Result<(), SandboxError> {
+        while let Some(due_ms) = self.director.next_due_ms().filter(|it| *it <= until_ms) {
+            advance(world, due_ms)?;
+            self.director.forget_timers(due_ms);
+        }
+        Ok(())
+    }
+
     /// Plays a scene in a copy of a world.
-    pub(super) fn play(&self, base: &World, scene: &Scene) -> Result<Outcome, SandboxError> {
+    pub(super) fn play(
+        &self,
+        base: &World,
+        release: Release,
+        scene: &Scene,
+    ) -> Result<Outcome, SandboxError> {
         let mut world = self.copy(base)?;
         let instance = scene.instance.to_string();
         let timers = query::links(world.state(), &scene.instance)
             .map_err(unreadable)?
             .timers;
         self.director
-            .begin(std::ptr::eq(base, &raw const self.old), &instance, timers);
+            .begin(release == Release::Deployed, &instance, timers);
         self.read(&world, &scene.instance)?;
         if let Cue::Start(input, _) = &scene.cue {
             match world.start_once(&scene.instance, input.clone()) {
@@ -295,14 +340,11 @@ impl Worlds {
         for message in self.cues(&world, scene)? {
             world.inject(message)?;
         }
-        while let Some(due_ms) = self.director.next_due_ms() {
-            world.advance(
-                due_ms
-                    .saturating_sub(world.settings.now_ms)
-                    .max(world.clock_ms),
-            )?;
-            self.director.forget_timers(due_ms);
+        self.fire_timers(&mut world, u64::MAX)?;
+        for message in self.sequels(base, &world, scene)? {
+            world.inject(message)?;
         }
+        self.fire_timers(&mut world, u64::MAX)?;
         let instances = self.director.instances();
         let mut variables = BTreeMap::new();
         for address in instances
@@ -315,6 +357,32 @@ impl Worlds {
             variables,
             ..self.director.end()
         })
+    }
+
+    /// Returns the calls for the runs that a scene has started, and that are still waiting.
+    fn sequels(
+        &self,
+        base: &World,
+        world: &World,
+        scene: &Scene,
+    ) -> Result<Vec<InjectedMessage>, SandboxError> {
+        let mut messages = Vec::new();
+        for instance in self.director.instances() {
+            if let Ok(to) = Address::parse(Namespace::default(), &instance)
+                && let Some(calls) = scene.sequels.get(to.name())
+                && self.run_of(base, &to)?.is_none()
+                && let Some((view, _)) = self.run_of(world, &to)?
+                && view.status == InstanceStatus::Running
+            {
+                messages.extend(calls.iter().map(|body| InjectedMessage {
+                    to: to.clone(),
+                    from: None,
+                    body: body.clone(),
+                    intent: Intent::CLIENT_CALL,
+                }));
+            }
+        }
+        Ok(messages)
     }
 
     fn cues(&self, world: &World, scene: &Scene) -> Result<Vec<InjectedMessage>, SandboxError> {
@@ -365,10 +433,10 @@ impl Worlds {
         scene: &Scene,
     ) -> Result<Outcome, SandboxError> {
         if let Some(new) = self.new.get() {
-            return self.play(new, scene);
+            return self.play(new, Release::Next, scene);
         }
         let new = self.migrated(scripts)?;
-        self.play(self.new.get_or_init(|| new), scene)
+        self.play(self.new.get_or_init(|| new), Release::Next, scene)
     }
 
     /// Plays a scene in Old and Mixed, as if no instance had changed a variable of its modules.
@@ -384,8 +452,8 @@ impl Worlds {
                 self.cleared.get_or_init(|| worlds)
             }
         };
-        let old = worlds.play(&worlds.old, scene)?;
-        Ok([old, worlds.play(&worlds.mixed, scene)?])
+        let old = worlds.play(&worlds.old, Release::Deployed, scene)?;
+        Ok([old, worlds.play(&worlds.mixed, Release::Next, scene)?])
     }
 
     fn without_module_changes(&self, scripts: &Scripts) -> Result<Worlds, SandboxError> {
@@ -418,7 +486,7 @@ impl Worlds {
 }
 
 /// Moves the copy of a run, if the deploy has a plan for it.
-fn migrate(
+pub(super) fn migrate(
     world: &mut World,
     scripts: &Scripts,
     address: &Address,

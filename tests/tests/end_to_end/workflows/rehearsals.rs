@@ -361,3 +361,71 @@ export const Trip = workflow(class {
         .expect_code(1)
         .reports(&["`deductible`", "Trip/1"]);
 }
+
+#[test]
+fn a_stored_value_keeps_its_meaning_until_it_is_converted() {
+    const SOURCE: &str = "import { actor } from 'troupe';
+const PLANS = ['basic', 'plus'];
+export const Member = actor(class {
+  plan = 0;
+  credit = 0;
+  join(plan) { this.plan = PLANS.indexOf(plan); }
+  topUp(cents) { this.credit += cents; return this.credit; }
+  get planName() { return PLANS[this.plan]; }
+}, { /* Member */ });";
+    let shop = Shop::with(SOURCE);
+    shop.call("Member/ann join plus");
+    shop.call("Member/ann topUp 500");
+    shop.deploy(&SOURCE.replace("['basic'", "['student', 'basic'"))
+        .expect_code(1)
+        .reports(&["Member/ann", r#""basic" instead of "plus""#]);
+    let in_euros = SOURCE.replace(
+        "cents; return this.credit",
+        "cents / 100; return this.credit * 100",
+    );
+    shop.deploy(&in_euros)
+        .expect_code(1)
+        .reports(&["Member/ann", "50500 instead of 1000"]);
+
+    let appended = SOURCE.replace("'plus']", "'plus', 'student']");
+    shop.deploy(&appended.replace("+= cents", "+= cents * 2"))
+        .expect_code(0);
+    let conversion = "version: 2, migrate: old => ({ ...old, credit: old.credit / 100 })";
+    shop.deploy(&in_euros.replace("/* Member */", conversion))
+        .expect_code(0);
+    assert_eq!(shop.troupe("call Member/ann topUp 100").json(), 600);
+}
+
+#[test]
+fn a_waiting_run_keeps_its_effects_on_actors() {
+    const SOURCE: &str = "import { actor, remote, sleep, start, workflow } from 'troupe';
+export const Car = actor(class {
+  holder = null;
+  claims = 0;
+  reserve(trip) { this.holder = trip; }
+  release(trip) { if (trip === this.holder) this.holder = null; }
+  claim() { this.claims++; }
+});
+export const Claim = workflow(async () => { await remote(Car, 1).claim(); });
+export const Trip = workflow(async id => {
+  await remote(Car, 1).reserve(id);
+  await sleep('400d');
+  await remote(Car, 1).release(id);
+  await start(Claim, id);
+});";
+    let shop = Shop::with(SOURCE);
+    shop.troupe("start Trip --key 1 --input t1").expect_code(0);
+    shop.await_status("Car/1", "waiting");
+    let moved = SOURCE
+        .replace("{ await remote(Car, 1).claim(); }", "{}")
+        .replace("await start(", "await remote(Car, 1).claim(); await start(");
+    shop.deploy(&moved)
+        .expect_code(1)
+        .reports(&["Trip/1", "0 as `claims` instead of 1"]);
+    let prefixed = SOURCE
+        .replace("(id);", "('trip/' + id);")
+        .replace("if (trip", "if (trip.startsWith('trip/') && trip");
+    shop.deploy(&prefixed)
+        .expect_code(1)
+        .reports(&["Trip/1", "`holder` instead of null"]);
+}

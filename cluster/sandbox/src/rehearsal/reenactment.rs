@@ -1,0 +1,197 @@
+//! Finds stored values whose meaning changes, such as an amount in another unit or a position in another list.
+//!
+//! No read fails on such a value, and only the new code can show which one it expects. So an instance is built twice from its
+//! recorded inputs, once under each release. Both copies then continue, and so does the first after a deploy. If the releases
+//! agree on an output, but the deployed copy differs, then the deploy is a [wrong mixture](super::mixtures).
+
+use std::collections::BTreeMap;
+
+use transport::Address;
+use vm::Intent;
+use vm::migration::Verdict;
+
+use super::SampledInstance;
+use super::finding::{Deviation, Finding};
+use super::past::PastInput;
+use super::rules::Comparison;
+use super::scenes::{Reenactment, Scene, local};
+use super::scripts::{Scripts, worker_of};
+use super::world::{self, Release, World, Worlds};
+use crate::event::data;
+use crate::{InjectedMessage, SandboxError};
+
+/// An input of an instance, with its time.
+struct Line<'a> {
+    time_ms: u64,
+    to: Address,
+    input: &'a PastInput,
+}
+
+/// The state of a reenactment between building its worlds and comparing them.
+struct Stage<'a> {
+    worlds: &'a Worlds,
+    scripts: &'a Scripts,
+    original: &'a SampledInstance,
+    address: Address,
+    is_actor: bool,
+}
+
+impl Stage<'_> {
+    /// Returns the inputs in order. A workflow also needs the actors that it has called, as their clients have set them up.
+    fn lines(&self) -> Vec<Line<'_>> {
+        let callees = self.worlds.instances.iter().filter(|it| {
+            !self.is_actor && it.is_actor && self.original.past.callees.contains(&it.name())
+        });
+        let mut lines = Vec::new();
+        for instance in callees.chain([self.original]) {
+            let Some(to) = local(&instance.view.address) else {
+                continue;
+            };
+            let inputs = instance
+                .past
+                .inputs
+                .iter()
+                .filter(|(_, input)| match input {
+                    PastInput::Start(_) => !instance.is_actor,
+                    PastInput::ClientCall(_) => true,
+                    PastInput::WorkerCall(_) => to == self.address,
+                });
+            lines.extend(inputs.map(|(time_ms, input)| Line {
+                time_ms: *time_ms,
+                to: to.clone(),
+                input,
+            }));
+        }
+        lines.sort_by_key(|line| line.time_ms);
+        lines
+    }
+
+    /// Returns the world that a release makes of the lines, unless an answer or a turn was missing.
+    fn build(&self, release: Release, lines: &[Line<'_>]) -> Result<Option<World>, SandboxError> {
+        let (worlds, change) = (self.worlds, &self.scripts.change);
+        let Some(first) = lines.first() else {
+            return Ok(None);
+        };
+        let mut world = worlds.empty(self.scripts, first.time_ms)?;
+        world::activate(&mut world, &change.deployed)?;
+        if release == Release::Next {
+            world::activate(&mut world, &change.activated)?;
+        }
+        let director = &worlds.director;
+        director.begin(release == Release::Deployed, "", BTreeMap::new());
+        for line in lines {
+            self.pass_time(&mut world, line.time_ms)?;
+            let delivered = match line.input {
+                PastInput::Start(input) => world.start_once(&line.to, data(input)),
+                PastInput::ClientCall(body) | PastInput::WorkerCall(body) => {
+                    world.inject(InjectedMessage {
+                        to: line.to.clone(),
+                        from: None,
+                        body: data(body),
+                        intent: Intent::CLIENT_CALL,
+                    })
+                }
+            };
+            match delivered {
+                // The new code may expect another input, and then agrees with the deployed code on nothing.
+                Ok(()) | Err(SandboxError::Refused(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.pass_time(&mut world, worlds.old.settings.now_ms)?;
+        Ok(director.end().is_whole().then_some(world))
+    }
+
+    fn pass_time(&self, world: &mut World, until_ms: u64) -> Result<(), SandboxError> {
+        self.worlds.fire_timers(world, until_ms)?;
+        world::advance(world, until_ms)
+    }
+
+    /// Returns the program of the instance in a world, and the line at which it waits.
+    fn position(
+        &self,
+        world: &World,
+    ) -> Result<Option<(cluster::ProgramId, String)>, SandboxError> {
+        let run = self.worlds.run_of(world, &self.address)?;
+        Ok(run.and_then(|(view, run)| {
+            let (file, at) = run.waits_at(self.scripts.program(view.program)?)?;
+            Some((view.program, format!("{}:{}", file.name, at.line)))
+        }))
+    }
+
+    /// Returns the world after the deploy, unless it leaves behind a run that the real deploy would move.
+    fn deploy(&self, old: &World) -> Result<Option<World>, SandboxError> {
+        let mut mixed = self.worlds.copy(old)?;
+        world::deploy(&mut mixed, self.scripts)?;
+        if self.scripts.migrates && !self.is_actor {
+            let verdict = Verdict::Planned.encode();
+            world::migrate(&mut mixed, self.scripts, &self.address, &verdict)?;
+            if self.position(&mixed)? != self.position(&self.worlds.mixed)? {
+                return Ok(None);
+            }
+        }
+        Ok(Some(mixed))
+    }
+
+    fn deviation(&self, reenactment: &Reenactment) -> Result<Option<Deviation>, SandboxError> {
+        let (worlds, lines) = (self.worlds, self.lines());
+        let Some(old) = self.build(Release::Deployed, &lines)? else {
+            return Ok(None);
+        };
+        // A copy that waits elsewhere says nothing about the real instance.
+        if self.position(&old)? != self.position(&worlds.old)? {
+            return Ok(None);
+        }
+        let Some(new) = self.build(Release::Next, &lines)? else {
+            return Ok(None);
+        };
+        let Some(mixed) = self.deploy(&old)? else {
+            return Ok(None);
+        };
+        for cue in &reenactment.cues {
+            let scene = Scene {
+                instance: self.address.clone(),
+                cue: cue.clone(),
+                sequels: reenactment.sequels.clone(),
+            };
+            let before = worlds.play(&old, Release::Deployed, &scene)?;
+            let after = worlds.play(&mixed, Release::Next, &scene)?;
+            let comparison = Comparison::new(self.scripts, &[], &scene, [&before, &after]);
+            if comparison.has_changes()
+                && let Some(deviation) =
+                    comparison.deviation(&worlds.play(&new, Release::Next, &scene)?)
+            {
+                return Ok(Some(deviation));
+            }
+        }
+        Ok(None)
+    }
+}
+
+pub(super) fn play(
+    worlds: &Worlds,
+    scripts: &Scripts,
+    reenactment: &Reenactment,
+) -> Result<Option<Finding>, SandboxError> {
+    let original = &worlds.instances[reenactment.instance];
+    let Some(address) = local(&original.view.address) else {
+        return Ok(None);
+    };
+    let stage = Stage {
+        worlds,
+        scripts,
+        original,
+        address,
+        is_actor: original.is_actor,
+    };
+    let Some(deviation) = stage.deviation(reenactment)? else {
+        return Ok(None);
+    };
+    // A new version settles the meaning of stored values, and may convert them only as well as the state allows.
+    let callees = original.past.callees.iter().map(|it| worker_of(it));
+    let own = [stage.address.name(), worker_of(&deviation.instance)];
+    if callees.chain(own).any(|it| scripts.raises_version(it)) {
+        return Ok(None);
+    }
+    Ok(Some(Finding::changed_meaning(&stage.address, &deviation)))
+}
