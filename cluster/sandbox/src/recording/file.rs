@@ -29,17 +29,25 @@ pub fn write(recording: &Recording) -> String {
             lines("scripts")
         )
     };
+    let rows = document
+        .get("rows")
+        .map(|it| format!(",\n  \"rows\": {it}"));
+    let rows = rows.unwrap_or_default();
     format!(
-        "{{\n  \"recording\": {FORMAT},\n  \"checksum\": \"{}\",\n{},\n{}{scripts}\n}}\n",
+        "{{\n  \"recording\": {FORMAT},\n  \"checksum\": \"{}\",\n{},\n{}{rows}{scripts}\n}}\n",
         checksum(&core_parts(&document)),
         lines("instances"),
         lines("steps")
     )
 }
 
-/// Returns the part of a recording that the main checksum covers: the instances and steps, without the scripts.
+/// Returns the part of a recording that the main checksum covers: everything but the scripts.
 fn core_parts(document: &Value) -> Value {
-    json!({ "instances": document["instances"], "steps": document["steps"] })
+    let mut parts = json!({ "instances": document["instances"], "steps": document["steps"] });
+    if let Some(rows) = document.get("rows") {
+        parts["rows"] = rows.clone();
+    }
+    parts
 }
 
 /// Parses a recording.

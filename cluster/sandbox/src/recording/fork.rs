@@ -238,8 +238,7 @@ impl ForkSetup {
 
     /// Creates a simulation with all instances in their state at the fork point.
     pub(super) fn simulation(&self, recording: &Recording) -> Result<Simulation, RecordingError> {
-        let (mut sandbox, runs) = sandbox(self.runs(recording), self.at_ms)?;
-        sandbox.shard.read_foreign_rows(self.rows.clone());
+        let (mut sandbox, runs) = sandbox(self.runs(recording), self.at_ms, self.rows.clone())?;
         let names: BTreeSet<String> = self.names.keys().cloned().collect();
         sandbox.services_mut().http_response = self.reply_overrides.get("Http").cloned();
         self.restore(&mut sandbox)?;
@@ -442,7 +441,7 @@ fn replay_history(
     let programs = |_: &Step, _: &str| Some(Arc::clone(&loaded.program));
     let mut replay = Replay::new(&programs);
     if let Some(rows) = rows {
-        replay.rows = &**rows;
+        replay.rows = Arc::clone(rows);
     }
     if let Some(worker) = &loaded.worker {
         replay.resume(&loaded.instance, &loaded.program, worker.clone());

@@ -162,10 +162,12 @@ impl MigratedWorker {
             for_ms: until.saturating_sub(last_step.time),
             loaded: instances,
             is_live: true,
+            rows: Some(Arc::new(whole.rows.clone())),
             ..ForkSetup::default()
         };
         let recording = Recording {
             steps: inputs,
+            rows: whole.rows.clone(),
             ..Recording::default()
         };
         (setup, recording)

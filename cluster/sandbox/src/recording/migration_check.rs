@@ -206,7 +206,7 @@ impl MigrationCheck<'_> {
     ) -> Result<Vec<MigratedWorker>, RecordingError> {
         let olds = self.olds.clone();
         let programs = |step: &Step, _: &str| olds.get(&step.run).cloned();
-        let mut replay = Replay::new(&programs);
+        let mut replay = Replay::of(self.recording, &programs);
         let (mut migrated, mut history) = (Vec::new(), Vec::new());
         for (after, step) in steps.iter().enumerate() {
             let done = replay.step(step)?;
@@ -247,7 +247,7 @@ impl MigrationCheck<'_> {
             input: Some(step.id.0),
             cause: None,
             semantics: vm::semantics::LATEST,
-            rows: &vm::tables::NoRows,
+            rows: &self.recording.rows,
         };
         let mut is_left_out = false;
         let mut history = || {
@@ -308,7 +308,7 @@ impl MigrationCheck<'_> {
             return Ok(Next::Same);
         };
         let no_other = |_: &Step, _: &str| None;
-        let mut replay = Replay::new(&no_other);
+        let mut replay = Replay::of(self.recording, &no_other);
         replay.resume(&step.of, self.new, one.worker.clone());
         let done = replay.step(&step)?;
         let difference = step_difference(&step, &done);

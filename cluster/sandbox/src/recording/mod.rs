@@ -31,6 +31,7 @@ mod redact;
 mod replay;
 mod replies;
 mod results;
+mod rows;
 mod scripts;
 mod simulate;
 mod step_trace;
@@ -62,6 +63,7 @@ pub use redact::{redact, redact_texts};
 pub use replay::{Programs, Replay};
 pub use replies::ExternalCall;
 pub use results::{Emitted, FinalState, PlaybackResult};
+pub use rows::RecordedRows;
 pub use scripts::Script;
 pub use simulate::Simulation;
 pub use step_trace::{SourceLine, StepTrace, trace_step};
@@ -134,6 +136,9 @@ pub struct Recording {
     /// The scripts of the instances; empty in recordings of earlier versions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scripts: Vec<Script>,
+    /// The stored rows that the steps have read.
+    #[serde(default, skip_serializing_if = "RecordedRows::is_empty")]
+    pub rows: RecordedRows,
 }
 
 /// The final status and state of an instance.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cluster::tables::ForeignRows;
 use vm::migration::PastStep;
 use vm::options::RestartPolicy;
 use vm::{
@@ -13,6 +14,7 @@ use vm::{
     Worker,
 };
 
+use super::rows::Recorder;
 use super::scripts::{Script, Scripts};
 use super::{
     Call, Input, Outcome, RecordedInstance, RecordedValue, Recording, RecordingError, Sent, State,
@@ -30,7 +32,7 @@ pub struct Replay<'a> {
     /// The recorded scripts, from which a run that was recorded midway is migrated.
     scripts: &'a [Script],
     limits: Limits,
-    pub(super) rows: &'a dyn vm::tables::Rows,
+    pub(super) rows: ForeignRows,
     actors: BTreeMap<String, ReplayedInstance>,
 }
 
@@ -65,7 +67,7 @@ impl<'a> Replay<'a> {
             programs,
             scripts: &[],
             limits: Limits::default(),
-            rows: &vm::tables::NoRows,
+            rows: Arc::new(vm::tables::NoRows),
             actors: BTreeMap::new(),
         }
     }
@@ -74,6 +76,7 @@ impl<'a> Replay<'a> {
     pub(super) fn of(recording: &'a Recording, programs: &'a Programs<'a>) -> Replay<'a> {
         Replay {
             scripts: &recording.scripts,
+            rows: Arc::new(recording.rows.clone()),
             ..Replay::new(programs)
         }
     }
@@ -93,7 +96,22 @@ impl<'a> Replay<'a> {
     ///
     /// # Errors
     /// Fails if the scripts lack a recorded worker or a recorded value is invalid.
-    pub fn record(mut self, recording: &mut Recording) -> Result<(), RecordingError> {
+    pub fn record(self, recording: &mut Recording) -> Result<(), RecordingError> {
+        let rows = Arc::new(recording.rows.clone());
+        self.record_with_rows(recording, rows)
+    }
+
+    /// Like [`Replay::record`], and also stores the rows that the steps read from a source.
+    ///
+    /// # Errors
+    /// See [`Replay::record`].
+    pub fn record_with_rows(
+        mut self,
+        recording: &mut Recording,
+        source: ForeignRows,
+    ) -> Result<(), RecordingError> {
+        let recorder = Arc::new(Recorder::new(source));
+        self.rows = Arc::clone(&recorder) as _;
         let mut scripts = Scripts::default();
         for step in &mut recording.steps {
             let result = self.step(step)?;
@@ -104,6 +122,7 @@ impl<'a> Replay<'a> {
         }
         recording.instances = self.summaries();
         recording.scripts = scripts.all();
+        recording.rows = recorder.take();
         Ok(())
     }
 
@@ -127,7 +146,7 @@ impl<'a> Replay<'a> {
             actor.status = Status::Killed;
             return Ok(actor.without_turn(Outcome::Killed));
         };
-        Ok(actor.turn(input, step, &self.limits, self.rows))
+        Ok(actor.turn(input, step, &self.limits, &*self.rows))
     }
 
     fn start(&self, step: &Step, worker: &str) -> Result<ReplayedInstance, RecordingError> {

@@ -72,7 +72,8 @@ impl Simulation {
     ) -> Result<Simulation, RecordingError> {
         let (runs, instance_programs) = runs(recording, programs)?;
         let started_ms = recording.steps.first().map_or(0, |step| step.time);
-        let (mut sandbox, runs) = sandbox(runs, started_ms)?;
+        let rows = Arc::new(recording.rows.clone());
+        let (mut sandbox, runs) = sandbox(runs, started_ms, Some(rows))?;
         let mut names = BTreeSet::new();
         for (instance, program) in &instance_programs {
             let name = instance.split('/').next().unwrap_or_default();
@@ -392,11 +393,13 @@ impl Simulation {
 pub(super) fn sandbox(
     runs: Runs,
     now_ms: u64,
+    foreign_rows: Option<cluster::tables::ForeignRows>,
 ) -> Result<(Sandbox<CallCollector>, Arc<Runs>), RecordingError> {
     let runs = Arc::new(runs);
     let settings = Settings {
         now_ms,
         turns_max: TURNS_MAX,
+        foreign_rows,
         ..Settings::default()
     };
     let engine = Arc::new(RecordedEngine(Arc::clone(&runs)));

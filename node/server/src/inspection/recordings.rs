@@ -96,7 +96,10 @@ impl Inspection {
             self.gather(&mut gathered, part).await?;
         }
         loop {
-            let recording = compute(&gathered).await?;
+            let computed = self
+                .gateway
+                .with_rows(None, |rows| compute(&gathered, rows));
+            let recording = computed.await?;
             let known = gathered.histories.len();
             for child in children(&recording, &gathered) {
                 // Skip a child whose history was pruned. The recording treats its messages as external inputs.
@@ -500,7 +503,10 @@ fn starts_run(record: &HistoryRecord) -> bool {
 }
 
 /// Replays the collected steps and builds the recording.
-async fn compute(gathered: &Gathered) -> Result<Recording, GatewayError> {
+async fn compute(
+    gathered: &Gathered,
+    rows: cluster::tables::ForeignRows,
+) -> Result<Recording, GatewayError> {
     let gathered = gathered.clone();
     on_blocking_thread(move || {
         let mut started = BTreeMap::new();
@@ -520,7 +526,7 @@ async fn compute(gathered: &Gathered) -> Result<Recording, GatewayError> {
             let id = started.get(&(step.of.clone(), step.step))?;
             gathered.programs.get(id).cloned()
         };
-        Replay::new(&programs).record(&mut recording)?;
+        Replay::new(&programs).record_with_rows(&mut recording, rows)?;
         // A recording is meant for a repository, and an encoded program cannot be redacted.
         let has_secret =
             |source: &vm::Source| crate::known_secrets::redact(&source.text) != source.text;

@@ -79,6 +79,22 @@ fn past_steps_are_replayed_and_forked_with_the_rows_of_their_time() {
 }
 
 #[test]
+fn a_recording_that_begins_midway_has_the_rows_that_it_reads() {
+    let shop = clinic(3);
+    for id in [0, 0, 1] {
+        shop.call(&format!("Calendar/north charge {id} 10"));
+    }
+    shop.troupe("record Calendar/north --from 4 --to visits")
+        .expect_code(0);
+    shop.troupe("test visits.test.js").expect_code(0);
+    let other = CLINIC.replace("update(id,", "update(2,");
+    std::fs::write(shop.1.path().join("shop.js"), other).unwrap();
+    shop.troupe("test visits.test.js")
+        .expect_code(1)
+        .prints(&["E0371"]);
+}
+
+#[test]
 fn a_deploy_rehearses_on_rows_and_waits_for_their_conversion() {
     let shop = clinic(1500);
     shop.deploy(&CLINIC.replace("?.cents", "?.amount"))

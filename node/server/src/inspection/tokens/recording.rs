@@ -51,13 +51,13 @@ fn refusal(reason: &str) -> RecordingError {
     ))
 }
 
-/// Refuses a recording that begins in the middle of a run whose heap has a token or a known secret.
+/// Refuses a recording that begins in the middle of a run whose heap or rows have a token or a known secret.
 fn check_heaps(recording: &Recording, tokens: &IssuedTokens) -> Result<(), RecordingError> {
     for step in &recording.steps {
         let Some(run) = step.input.in_progress() else {
             continue;
         };
-        let heap = bytes::Bytes::from(run.heap());
+        let heap = bytes::Bytes::from([run.heap(), recording.rows.encode()].concat());
         let is_in_heap = |part: &str| {
             let wide = Vec::from_iter(part.encode_utf16().flat_map(u16::to_le_bytes));
             [part.as_bytes(), &wide]
