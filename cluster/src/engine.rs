@@ -345,6 +345,8 @@ pub struct Remarks {
     pub commits: Vec<vm::tables::Commit>,
     /// The warning that the state is near its size limit, if that has changed.
     pub near_limit: Option<Option<String>>,
+    /// Whether the run may be in an endless loop, if that has changed.
+    pub computes_long: Option<bool>,
     /// The spans of the program, which history does not store.
     pub spans: TurnSpans,
 }

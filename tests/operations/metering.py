@@ -23,9 +23,12 @@ from typing import Any
 
 from testbed import HOST, Failure, Testbed, main, plain_request, run
 
-DEFAULT_LIMITS = {"turn_instructions": 10_000_000}
+DEFAULT_LIMITS = {"turn_instructions": 10_000_000, "turn_allocated_bytes": 64 << 20, "turn_regex_steps": 10_000_000}
 # Built-ins cost the same in each call, so a fraction of the default limits is enough to measure them.
 SMALL_LIMITS = {"turn_instructions": 100_000, "turn_allocated_bytes": (64 << 20) // 100, "turn_regex_steps": 100_000}
+# Each probe has the `budget` at which a job gets no more than a turn, so the node's settings are lower by these factors.
+BUDGET = 32
+FACTORS = {"turn_instructions": BUDGET, "turn_regex_steps": BUDGET, "turn_allocated_bytes": 8}
 
 IMPORTS = 'import { call, FinalError, race, saga, send, sleep, state, step, until, workflow } from "troupe";'
 SCOPES = {
@@ -109,7 +112,7 @@ class Node:
 
     def start(self) -> None:
         name = f"node-{len(self.testbed.servers)}"
-        limits: dict[str, Any] = {f"limits.{limit}": value for limit, value in self.limits.items()}
+        limits: dict[str, Any] = {f"limits.{name}": value // FACTORS[name] for name, value in self.limits.items()}
         self.server = self.testbed.start_node(name, [self.troupe], shards=1, **limits).await_ready()
         run(self.troupe, "deploy", self.script, "--url", self.server.url)
         self.connection = http.client.HTTPConnection(HOST, self.server.port, timeout=120)
@@ -165,20 +168,22 @@ def built_ins(node: Node) -> Iterator[Probe]:
 
 def scheduler_script() -> tuple[str, list[Probe]]:
     """Returns a script with a worker for each probe of the scheduler, and those probes."""
-    lines, probes = [IMPORTS, "export const Loop = workflow(async () => { for (;;); });"], []
+    lines = [IMPORTS, f"const options = {{ budget: {BUDGET} }};"]
+    lines.append("export const Loop = workflow(async () => { for (;;); }, options);")
+    probes = []
     for number, names in enumerate(itertools.product(SCOPES, OPERATIONS, SHAPES)):
         scope, operation, shape = names
         lines.append(
             f"export const W{number} = workflow(async () => {{ let turn = 0; const timers = []; "
             f"const scope = (n, f) => {SCOPES[scope]}; const work = async n => {{ {OPERATIONS[operation]}; }}; "
-            f"{SHAPES[shape]} }});"
+            f"{SHAPES[shape]} }}, options);"
         )
         probes.append(Probe(f"scheduler {operation} in {scope} ({shape})", f"W{number}"))
     for (value, (create, change)), (use, body) in itertools.product(VALUES.items(), USES.items()):
         worker = f"W{len(probes)}"
         lines.append(
             f"export const {worker} = workflow(async () => {{ const v = {create}; "
-            f"{body.replace('CHANGE', change)} }});"
+            f"{body.replace('CHANGE', change)} }}, options);"
         )
         probes.append(Probe(f"scheduler {use} with {value}", worker))
     return "\n".join(lines), probes

@@ -102,7 +102,7 @@ const LIST = JSON.stringify([...probes()]);
 
 export const Probes = actor(class {
   list() { return LIST; }
-});
+}, { budget: 32 });
 
 // A workflow, because the first turn of an actor's method has higher limits.
 export const Probe = workflow(async ([kind, global, name, values]) => {
@@ -111,4 +111,4 @@ export const Probe = workflow(async ([kind, global, name, values]) => {
   for (;;) {
     try { run(a, b, c); } catch { /* A failure must be metered too. */ }
   }
-});
+}, { budget: 32 });

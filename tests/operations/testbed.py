@@ -71,10 +71,10 @@ def environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
     return {"PATH": os.environ.get("PATH", os.defpath), **(extra or {})}
 
 
-def run(*command: str | Path, cwd: Path | None = None, env: Mapping[str, str] | None = None) -> str:
+def run(*command: str | Path, cwd: Path | None = None, env: Mapping[str, str] | None = None, seconds: int = 120) -> str:
     """Runs a command that must succeed, and returns its standard output."""
     try:
-        result = subprocess.run(command, capture_output=True, text=True, cwd=cwd, env=environment(env), timeout=120)
+        result = subprocess.run(command, capture_output=True, text=True, cwd=cwd, env=environment(env), timeout=seconds)
     except FileNotFoundError:
         raise Unavailable(f"{command[0]}: not available: no such program") from None
     if result.returncode != 0:
@@ -320,14 +320,14 @@ class Cluster:
             response = connection.getresponse()
             return response.status, response.read().decode()
 
-    def command(self, *arguments: str | Path) -> str:
+    def command(self, *arguments: str | Path, seconds: int = 120) -> str:
         """Runs a `troupe` command as the administrator."""
         env = {
             "TROUPE_URL": f"https://{HOST}:{self.nodes[0].port}",
             "TROUPE_AUTHORITY": str(self.secrets / "ca.crt"),
             "TROUPE_TOKEN_FILE": str(self.token_file),
         }
-        return run(self.troupe, *arguments, env=env)
+        return run(self.troupe, *arguments, env=env, seconds=seconds)
 
     def status(self) -> Any:
         """Returns the cluster's status, as the first node sees it."""

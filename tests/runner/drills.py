@@ -67,6 +67,11 @@ DRILLS = {
         script("large_data"),
         "--workflows 20000 --gigabytes 0.25",
     ),
+    "tables": Drill(
+        "A large table through a kill, a new index, a lost node, a split and a restore; with --full 1 GB",
+        script("tables"),
+        "--rows 100000",
+    ),
     "vendor-sdks": Drill("Vendor SDKs with secrets", "node tests/platform/sdks/run.mjs {troupe} {modules}"),
     "postgres": Drill("Orders in PostgreSQL through crashes", script("postgres_orders"), "--orders 2000"),
     "postgres-sizes": Drill(

@@ -426,6 +426,7 @@ fn add_note(ran: &mut TurnResult, note: vm::Note) {
         vm::Note::UndeclaredHost(host) => remarks.undeclared_hosts.push(host),
         vm::Note::Rows(commit) => remarks.commits.push(*commit),
         vm::Note::NearLimit(warning) => remarks.near_limit = Some(warning),
+        vm::Note::ComputesLong(is_long) => remarks.computes_long = Some(is_long),
         vm::Note::AtUpgrade => remarks.is_at_upgrade = true,
         vm::Note::Suspended | vm::Note::Ignored => {}
     }

@@ -70,7 +70,7 @@ export const Woken = workflow(class {
   }
 });
 
-export const Loop = workflow(count => loop(count ?? Infinity));
+export const Loop = workflow(loop);
 
 async function nameOfError(promise) {
   try {
@@ -111,11 +111,10 @@ export const LargeReply = workflow(async count => {
   return await loop(count);
 });
 
-export const Shrinking = workflow(async count => {
-  const kept = { text: TEXT.replaceAll("a", "bcd") };
-  await sleep("1s");
-  kept.text = undefined;
-  return await loop(count);
+export const Sum = workflow(last => {
+  let sum = 0;
+  for (let n = 1; n <= last; n++) sum += n;
+  return sum;
 });
 
 export const Spin = workflow(async () => {

@@ -6,9 +6,9 @@ import { Import } from "./import.js";
 import { Import as Faster } from "./import-faster.js";
 import { Import as Same } from "./import-fixed.js";
 import { Import as Slower } from "./import-slower.js";
-import { Billing, Copy, Interrupted, LargeReply, Loop, Ordered, Settled, Shrinking, Spin, Wide, Woken } from "./long-turns.js";
+import { Billing, Copy, Interrupted, LargeReply, Loop, Ordered, Settled, Spin, Sum, Wide, Woken } from "./long-turns.js";
 
-/** More turns than a run gets without earning any. */
+/** Their work takes about 50 turns. */
 const MANY_ITEMS = 250;
 
 const keyCount = worker => new Set(worker.emitted.map(({ key }) => key)).size;
@@ -43,8 +43,8 @@ test("a retry can take as many turns as its recorded answers did", async () => {
 });
 
 test("a loop that awaits continues in further turns", async () => {
-  const { worker } = await run(Loop, 40, []);
-  expect([endOf(worker), worker.result]).toEqual(["completed", 40]);
+  const { worker } = await run(Loop, MANY_ITEMS, []);
+  expect([endOf(worker), worker.result]).toEqual(["completed", MANY_ITEMS]);
 });
 
 /** Numbers of items whose work fits into an extended turn, and exceeds it. */
@@ -77,20 +77,20 @@ test("a bug in the loser of a race does not stop the long jobs beside it", async
   expect([endOf(worker), worker.result]).toEqual(["completed", ["winner"]]);
 });
 
-test("the work after a large reply keeps its turns", async () => {
-  const worker = new LargeReply({ input: MANY_ITEMS });
+test("a reply waits for the work before it", async () => {
+  const worker = new LargeReply({ input: 20 });
   await serve(worker, () => ({ status: 200, body: "x".repeat(300_000) }));
   await worker.advance("1s");
-  expect([endOf(worker), worker.result]).toEqual(["completed", MANY_ITEMS]);
+  expect([endOf(worker), worker.result]).toEqual(["completed", 20]);
 });
 
-test("the work on a large state keeps its turns after the state has shrunk", async () => {
-  const { worker } = await run(Shrinking, MANY_ITEMS, []);
-  expect([endOf(worker), worker.result]).toEqual(["completed", MANY_ITEMS]);
+test("a job can compute for longer than a turn", async () => {
+  const { worker } = await run(Sum, 3_000_000, []);
+  expect([endOf(worker), worker.result]).toEqual(["completed", 4_500_001_500_000]);
 });
 
-test.each([["that awaits", Loop], ["that does not await", Spin]])("an endless loop %s suspends its run", async (_, Workflow) => {
-  const { worker } = await run(Workflow, undefined, []);
+test("an endless loop suspends its run", async () => {
+  const { worker } = await run(Spin, undefined, []);
   expect([worker.status, worker.error.code]).toEqual(["suspended", "E0402"]);
   expect(worker.error.message).toContain(String(64 << 20));
 });

@@ -50,10 +50,10 @@ fn the_work_after_any_input_continues_in_another_turn() {
 }
 
 #[test]
-fn a_stream_or_large_data_can_take_more_turns_than_other_work() {
+fn the_budget_of_work_does_not_depend_on_its_input() {
     let long = "for (let n = 0; n < 4; n++) await busy(); seen.push('done')";
     let after_reply = format!("await ask('photo'); {long}");
-    assert!(start(&after_reply, "+").pass(300).is_suspended());
+    assert_requests(&mut start(&after_reply, "+"), "photo:A done:B");
     assert_requests(&mut start(&after_reply, "L"), "photo:A done:B");
     let after_stream = format!("await stream(() => {{}}); {long}");
     assert_requests(&mut start(&after_stream, "c"), "stream:A done:B");

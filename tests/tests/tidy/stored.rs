@@ -35,7 +35,6 @@ const CALLERS: &[&str] = &[
     "vm/src/tasks/migration/check/actions.rs",
     "vm/src/tasks/turn/continuations.rs",
     "vm/src/tasks/turn/mod.rs",
-    "vm/src/tasks/turn/turn_budget.rs",
 ];
 
 /// The number of places outside `stored` modules and tests that ask for a released semantics version or for rules.

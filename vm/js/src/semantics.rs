@@ -73,6 +73,8 @@ predicates! {
     8 => {
         /// A program with the runtime of workflows and actors can have command trees.
         runs_mixed_programs,
+        /// All work between two inputs has one budget, and a job may use the instructions of several turns.
+        has_one_budget,
         /// A command tree follows the rules that its program records: it loses no message, uses only its own secrets,
         /// and compares frozen values by content in both object models.
         follows_tree_rules,

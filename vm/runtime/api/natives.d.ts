@@ -14,8 +14,8 @@ interface Scheduler {
   (operation: "endTask", scope: Scope, error?: unknown): void;
   /** Sets the code under which an uncaught error is reported. */
   (operation: "setCode", error: Error, code: string): void;
-  /** Allows the queued jobs one more turn before they count as an endless loop. Returns whether the current job is long. */
-  (operation: "earnTurn"): boolean;
+  /** Returns whether the current job is so long that further work should get a job of its own. */
+  (operation: "isJobLong"): boolean;
   (operation: "mergeSaga", inner: Scope, outer: Scope): void;
 
   /** Suspends the run after this turn. `error` gets the stack of the code that awaits `step`. */

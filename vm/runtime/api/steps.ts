@@ -14,7 +14,7 @@ import type { Names, Step, Task } from "./records.ts";
 import { claim, exclusively, load } from "./results.ts";
 import { execute, innerStep } from "./retries/index.ts";
 import { addUndo, executeWhole } from "./sagas.ts";
-import { countUse, currentTask, earnTurn, scheduler } from "./tasks.ts";
+import { countUse, currentTask, scheduler } from "./tasks.ts";
 
 const NAME_LENGTH_MAX = 200;
 
@@ -43,7 +43,6 @@ function perform(step: Step): Promise<unknown> {
   const { caller, options } = step;
   if (options.undo) addUndo(step, caller.saga!);
   if (step.state !== "new") {
-    earnTurn();
     if (step.fallback) return Promise.resolve(step.fallback[0]);
     if (step.state === "completed") return Promise.resolve(copyResult(step, step.value));
     if (step.state === "refused") return Promise.reject(step.value);
@@ -152,7 +151,7 @@ export function forEach(items: Iterable<unknown>, body: (item: unknown, index: n
     }
   };
   const startItem = (item: unknown, index: number): unknown => {
-    const isJobLong = earnTurn();
+    const isJobLong = scheduler("isJobLong");
     // Items start in their order, so none overtakes a postponed one.
     if (!isJobLong && postponed === 0 && !hasThrown) return runItem(item, index);
     postponed++;

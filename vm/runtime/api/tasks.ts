@@ -94,11 +94,6 @@ export function quiescence(): Promise<unknown> {
   return runtime.api.until(() => true);
 }
 
-/** Announces work that would have had a turn of its own if it had arrived alone. Returns whether it needs a new job. */
-export function earnTurn(): boolean {
-  return scheduler("earnTurn");
-}
-
 /** Returns whether a reading of the clock was taken in this turn. The clock advances between the parts of a divided one. */
 export function isInThisTurn(time: number | undefined): boolean {
   return time !== undefined && (time === Date.now() || time >= scheduler("turnBegan"));

@@ -378,6 +378,8 @@ pub enum Note {
     Rows(Box<crate::tables::Commit>),
     /// The state has come near its size limit, or is no longer near it.
     NearLimit(Option<String>),
+    /// The work since the last input has become so long that it may be an endless loop, or such work has ended.
+    ComputesLong(bool),
 }
 
 /// The resources that a turn used.

@@ -22,6 +22,13 @@ pub(crate) const OPERATION_PREFIX: &str = "table.";
 
 /// The cost of reaching the store. It is the same for a cached row, because replicas must count alike.
 const LOOKUP_INSTRUCTIONS: u64 = 1000;
+/// A lookup can wait for the disk, so it also counts as a search. That limits a long job to 15,000 of them.
+const LOOKUP_STEPS: usize = 32_000;
+
+fn pay_for_lookup(machine: &mut Machine<'_>) -> Result<(), Trap> {
+    machine.spend(LOOKUP_INSTRUCTIONS)?;
+    machine.spend_on_scan(LOOKUP_STEPS)
+}
 
 /// The permissions of the running code for tables.
 #[derive(Clone, Copy)]
@@ -139,7 +146,7 @@ impl<'p> Operation<'_, 'p> {
     }
 
     fn lookup(&mut self, key: &[u8]) -> Result<Option<Row>, Trap> {
-        self.machine.spend(LOOKUP_INSTRUCTIONS)?;
+        pay_for_lookup(self.machine)?;
         self.with_open(|it| it.get(self.rows, key))?
             .map_err(unreadable)
     }
@@ -233,7 +240,7 @@ impl<'p> Operation<'_, 'p> {
         if before.size == 0 {
             return Ok(());
         }
-        self.machine.spend(LOOKUP_INSTRUCTIONS)?;
+        pay_for_lookup(self.machine)?;
         let empty = Table {
             digest: before.digest,
             ..Table::empty(&before.layout)
@@ -291,7 +298,7 @@ impl<'p> Operation<'_, 'p> {
         let page_rows = self.with_open(|it| it.table.page_rows())?;
         let mut found = Vec::new();
         while found.len() < limit {
-            self.machine.spend(LOOKUP_INSTRUCTIONS)?;
+            pay_for_lookup(self.machine)?;
             let count = page_rows.min(limit - found.len());
             let page = self
                 .with_open(|it| it.scan(self.rows, &span, count))?
@@ -314,7 +321,7 @@ impl<'p> Operation<'_, 'p> {
         if !after.is_undefined() {
             span.pass(&key_of(self.machine, after)?);
         }
-        self.machine.spend(LOOKUP_INSTRUCTIONS)?;
+        pay_for_lookup(self.machine)?;
         let limit = limit.as_number().unwrap_or(1.0) as u64;
         let page = self.with_open(|it| {
             let count = limit.min(PAGE_BYTES / it.table.largest.max(1)).max(1);

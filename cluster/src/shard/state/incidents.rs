@@ -55,7 +55,7 @@ impl Records {
         })
     }
 
-    /// Adds or removes the warning of a size limit.
+    /// Adds or removes the warning of a limit.
     pub(in crate::shard) fn set_near_limit(
         &mut self,
         record: &InstanceRecord,

@@ -285,6 +285,13 @@ impl Workers {
             );
             records.set_near_limit(&instance.record, &failure, warning.is_some())?;
         }
+        if let Some(is_long) = ran.remarks.computes_long {
+            let failure = Failure::new(
+                vm::codes::LIMIT_INSTRUCTIONS.code,
+                "it has computed for many turns without waiting, and may be in an endless loop",
+            );
+            records.set_near_limit(&instance.record, &failure, is_long)?;
+        }
         let commits = std::mem::take(&mut ran.remarks.commits);
         let facts = records.store_commits(&mut instance.record, &commits)?;
         let is_start = matches!(

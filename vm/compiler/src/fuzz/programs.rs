@@ -130,9 +130,9 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             run: [7; 16],
         };
         let mut worker = Worker::new(program, &name, identity).unwrap();
-        // In a workflow or an actor, the last job of a turn starts within the limit, and may use all of it again.
+        // In a workflow or an actor, the last job of a turn starts within the limit, and may use it 32 times.
         let is_async = program.worker(&name).is_some_and(|it| it.is_async());
-        let instructions_max = limits.turn_instructions * if is_async { 2 } else { 1 };
+        let instructions_max = limits.turn_instructions * if is_async { 33 } else { 1 };
         let config = messages.first().cloned().unwrap_or(Data::Null);
         let mut input = Input::Start {
             config,

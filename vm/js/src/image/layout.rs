@@ -159,7 +159,8 @@ pub mod wait {
 
 /// The further slots of the timer's terms that stand for a run's continuation.
 pub mod continuation {
-    /// The record of the jobs that have not run, if there are any. Its `word` is the number of turns that they have earned.
+    /// The record of the jobs that have not run, if there are any. Before semantics version 8, its `word` is the number
+    /// of turns that they have earned.
     pub const JOBS: usize = super::wait::DETAIL;
     /// The record of the errors that the engine has thrown, each followed by whether it is on its way to a handler.
     pub const ENGINE_ERRORS: usize = super::wait::OTHERWISE;

@@ -20,6 +20,12 @@ impl Machine<'_> {
         earlier.scanned += self.scanned.take();
     }
 
+    /// Replaces the limit of instructions. Searches keep theirs, because a step of one can take much longer.
+    #[inline]
+    pub fn allow_instructions(&mut self, instructions: u64) {
+        self.meter.limit = i64::try_from(instructions).unwrap_or(i64::MAX);
+    }
+
     /// Returns the resources used since the limits were last renewed.
     #[inline]
     pub fn used_since_renewal(&self) -> Used {

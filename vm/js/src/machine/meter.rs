@@ -12,7 +12,7 @@ use crate::semantics::Semantics;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Meter {
     base: i64,
-    limit: i64,
+    pub(super) limit: i64,
     /// Before semantics version 7, two shortcuts take effect even if the limit makes the slow path repeat their op: a
     /// numeric call is charged twice, and a loop over an array skips an item. Replaying those turns must do the same.
     pub(super) keeps_declined_effects: bool,

@@ -181,7 +181,12 @@ impl<'p> Machine<'p> {
 
     #[cold]
     fn out_of_instructions(&self) -> Trap {
-        self.limit_exceeded(codes::LIMIT_INSTRUCTIONS, Limit::TurnInstructions)
+        let mut limits = self.limits.clone();
+        if !self.meter.is_within_with(self.frame.counted()) && self.meter.limit < i64::MAX {
+            limits.turn_instructions = self.meter.limit.unsigned_abs();
+        }
+        let message = Limit::TurnInstructions.message_for(&limits, self.semantics);
+        Trap::fatal(codes::LIMIT_INSTRUCTIONS, message)
     }
 
     /// Counts bytes against the turn's memory limit before they are allocated. Traps if the limit is exceeded.

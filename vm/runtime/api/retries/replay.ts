@@ -2,7 +2,7 @@
 
 import { labelOf } from "../operator.ts";
 import type { Outgoing } from "../records.ts";
-import { earnTurn, quiescence, scheduler } from "../tasks.ts";
+import { quiescence, scheduler } from "../tasks.ts";
 import { findRenewed } from "./credentials.ts";
 import { identify, identityOf, reidentify } from "./identity.ts";
 import { remove } from "./journal.ts";
@@ -12,7 +12,6 @@ import { hasSucceeded, isInDoubt, outcomeOf } from "./states.ts";
 async function drain(replay: Replay): Promise<void> {
   while (replay.queue.length > 0) {
     await quiescence();
-    earnTurn();
     replay.queue.pop()!.resolve();
   }
 }

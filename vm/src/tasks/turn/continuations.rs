@@ -1,15 +1,16 @@
 //! Divides long work over several turns, so that the size of a batch never decides whether a run succeeds.
 //!
-//! Each job may use the whole limits. A turn that has exceeded one ends after the job. The remaining jobs are stored as the run's
+//! All work between two inputs has one budget, of which a job may use a part. A turn that has exceeded a limit ends after the job.
+//! The remaining jobs are stored as the run's
 //! *continuation*, which a timer without delay resumes. An input that arrives first is held behind those jobs, as
 //! JavaScript requires: a reply must not overtake the job that has already given up waiting for it.
 
 use std::collections::VecDeque;
 
 use super::stored::division;
-use super::turn_budget::TurnBudget;
+use super::stored::earned_turns::EarnedTurns;
 use super::{Abort, Scheduler, Setting, Step};
-use crate::protocol::{End, Input, reserved};
+use crate::protocol::{End, Input, Note, reserved};
 use crate::tasks::table::Timer;
 use js::codes;
 use js::data::Data;
@@ -18,6 +19,13 @@ use js::error::{ScriptError, Trap};
 use js::image::layout::{continuation, wait};
 use js::image::{Class, Flags, HeapNode, Payload, Slot};
 use js::limits::Limits;
+
+/// The budget of the work between two inputs, in turns. More counts as an endless loop.
+const BUDGET_TURNS: u32 = 1000;
+/// The number of turns whose instructions one job may use. That suffices for a checksum, in JavaScript, of the largest request.
+const JOB_TURNS: u32 = 32;
+/// The number of turns after which work is listed as a problem.
+const REPORTED_TURNS: u32 = 32;
 
 /// A job is long once it has used this fraction of a limit.
 const LONG_JOB_DIVISOR: u64 = 16;
@@ -35,7 +43,10 @@ const IS_PROGRESS: u32 = 1;
 /// The state of a turn that may end before its jobs do, or that has found a continuation.
 #[derive(Default)]
 pub(super) struct Backlog {
-    budget: TurnBudget,
+    /// The part of the budget that earlier turns have used.
+    used_turns: u32,
+    /// Replaces the budget under earlier rules.
+    earned: Option<EarnedTurns>,
     /// Whether the input is a message, other than an operator's decision.
     is_message: bool,
     /// Whether the run has received a stream.
@@ -85,7 +96,28 @@ fn is_decision(setting: &Setting<'_>, input: &Input) -> bool {
         && setting.context.semantics.decides_in_divided_turns()
 }
 
+fn has_one_budget(setting: &Setting<'_>) -> bool {
+    setting.context.semantics.has_one_budget() && setting.program.rules().has_workflows()
+}
+
+/// Returns the number of instructions that a job may use.
+#[inline]
+pub(super) fn job_instructions(setting: &Setting<'_>) -> u64 {
+    let of_turn = setting.context.limits.turn_instructions;
+    // The limits already include the option `budget`.
+    let factor = setting.definition.budget().unwrap_or(1);
+    if factor >= JOB_TURNS {
+        return of_turn;
+    }
+    of_turn.saturating_mul(JOB_TURNS.into()) / u64::from(factor.max(1))
+}
+
 impl Backlog {
+    /// Returns whether its jobs may use more instructions than a turn.
+    pub(super) fn has_long_jobs(&self) -> bool {
+        self.earned.is_none()
+    }
+
     /// Returns `None` if the turn cannot be divided under its semantics version.
     #[inline]
     pub(super) fn of(setting: &Setting<'_>, input: &Input) -> Option<Backlog> {
@@ -99,9 +131,11 @@ impl Backlog {
             None => (false, false),
         };
         let is_message = matches!(input, Input::Message { .. }) && !is_decision(setting, input);
-        let budget = TurnBudget::of(setting, input, is_message, has_streamed);
-        (budget.is_granted() || has_streamed || has_continuation).then(|| Backlog {
-            budget,
+        let earned = (!has_one_budget(setting))
+            .then(|| EarnedTurns::of(setting, input, is_message, has_streamed));
+        let is_granted = earned.is_none_or(EarnedTurns::is_granted);
+        (is_granted || has_streamed || has_continuation).then(|| Backlog {
+            earned,
             is_message,
             has_streamed,
             ..Backlog::default()
@@ -125,7 +159,8 @@ impl Backlog {
 
     /// Returns the limits of the turn, if they are not those of its context.
     pub(super) fn limits(&self, setting: &Setting<'_>) -> Option<Limits> {
-        let is_raised = self.budget.is_granted() && !setting.context.semantics.divides_all_turns();
+        let is_raised = self.earned.is_some_and(EarnedTurns::is_granted)
+            && !setting.context.semantics.divides_all_turns();
         is_raised.then(|| division::raised(setting.context.limits, self.has_streamed))
     }
 }
@@ -172,8 +207,9 @@ impl<'p> Scheduler<'_, 'p> {
         self.backlog().held = held;
         if let Some(input) = &next
             && self.setting.context.semantics.divides_all_turns()
+            && let Some(earned) = &mut self.backlog().earned
         {
-            self.backlog().budget.note_held_input(input);
+            earned.note_held_input(input);
         }
         next.map_or(Ok(Step::Continue), |input| self.deliver(input))
     }
@@ -199,8 +235,11 @@ impl<'p> Scheduler<'_, 'p> {
         if let Some(jobs) = jobs {
             self.machine.restore_jobs(jobs)?;
             self.machine.state.is_timer_turn = is_timer_turn;
-            let earned = self.machine.node(jobs).word;
-            self.backlog().budget.resume(turns as u32, earned);
+            let stored = self.machine.node(jobs).word;
+            if let Some(earned) = &mut self.backlog().earned {
+                earned.resume(stored);
+            }
+            self.backlog().used_turns = (turns as u32).saturating_add(1);
             self.backlog().began_ms = began_ms.map(|ms| ms as u64);
         }
         if let Some(errors) = errors {
@@ -232,12 +271,17 @@ impl<'p> Scheduler<'_, 'p> {
         postcard::from_bytes(&bytes).ok()
     }
 
-    /// Implements the operation `earnTurn`: allows the jobs another turn, for work that would have had one if it had arrived
-    /// alone. Returns whether the current job is long, so that this work should get a job of its own.
+    /// Implements the operation `earnTurn` of stored programs.
     pub(super) fn earn_turn(&mut self) -> bool {
-        if let Some(backlog) = &mut self.changes.backlog {
-            backlog.budget.earn();
+        let backlog = self.changes.backlog.as_mut();
+        if let Some(earned) = backlog.and_then(|it| it.earned.as_mut()) {
+            earned.earn();
         }
+        self.is_job_long()
+    }
+
+    /// Returns whether further work should get a job of its own.
+    pub(super) fn is_job_long(&self) -> bool {
         let limits = self.setting.context.limits;
         let used = self.machine.used_since_renewal();
         used.instructions > limits.turn_instructions / LONG_JOB_DIVISOR
@@ -288,9 +332,9 @@ impl<'p> Scheduler<'_, 'p> {
         // After a workflow's method has returned, the jobs are those of the workflow that it has woken.
         let is_in_method = !self.setting.is_workflow() || self.changes.new_handler.is_some();
         // Only its first turn can roll a method back as a whole, and reject a message that causes an endless loop.
-        let may_leave_method =
-            self.changes.calls > self.setting.core.calls && backlog.budget.earned > 0;
-        if !backlog.budget.has_turn_left() {
+        let may_leave_method = self.changes.calls > self.setting.core.calls
+            && backlog.earned.is_none_or(|it| it.earned > 0);
+        if backlog.used_turns >= backlog.earned.map_or(BUDGET_TURNS, EarnedTurns::total) {
             Some(Obstacle::NoTurnLeft)
         } else if backlog.is_message && is_in_method && !may_leave_method {
             Some(Obstacle::FirstTurnOfMethod)
@@ -333,6 +377,22 @@ impl<'p> Scheduler<'_, 'p> {
             || self.changes.sends > allowance(limits.turn_sends)
     }
 
+    /// Returns the turns that the work has used, apart from one for this turn, and reports work that has become or was long.
+    fn count_turns(&mut self, end: &End) -> u32 {
+        let before = self.backlog().used_turns;
+        if !self.backlog().has_long_jobs() {
+            return before;
+        }
+        let turns = self.machine.cost() / self.setting.context.limits.turn_instructions.max(1);
+        let used =
+            before.saturating_add(u32::try_from(turns.saturating_sub(1)).unwrap_or(u32::MAX));
+        let is_long = *end == End::Waiting && self.machine.has_jobs() && used >= REPORTED_TURNS;
+        if is_long != (before > REPORTED_TURNS) {
+            self.changes.notes.push(Note::ComputesLong(is_long));
+        }
+        used
+    }
+
     /// Stores the jobs and the held inputs that remain at the end of a turn, with the result of `carry_engine_errors`.
     pub(super) fn store_continuation(
         &mut self,
@@ -340,7 +400,8 @@ impl<'p> Scheduler<'_, 'p> {
         errors: Option<HeapId>,
     ) -> Result<(), Trap> {
         let held = std::mem::take(&mut self.backlog().held);
-        let TurnBudget { used, earned, .. } = self.backlog().budget;
+        let earned = self.backlog().earned.map_or(0, |it| it.earned);
+        let used = self.count_turns(end);
         if *end != End::Waiting || held.is_empty() && !self.machine.has_jobs() {
             return Ok(());
         }

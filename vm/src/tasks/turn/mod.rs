@@ -39,7 +39,6 @@ mod timers;
 mod tracer;
 mod tree_commands;
 mod tries;
-mod turn_budget;
 mod values;
 mod waits;
 mod withdrawals;
@@ -394,6 +393,9 @@ fn run_once(
         let semantics = context.semantics;
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
         load_run(&mut machine, &setting);
+        if (host.changes.borrow().backlog.as_ref()).is_some_and(Backlog::has_long_jobs) {
+            machine.allow_instructions(continuations::job_instructions(&setting));
+        }
         let end = match drive(&mut machine, &host, input) {
             // A run that kills itself unwinds with a trap, but its turn counts.
             Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),

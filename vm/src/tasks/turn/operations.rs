@@ -24,6 +24,7 @@ operations! { it;
     "endTask"(scope: Option<HeapId>, error: Given) => it.end_span(scope, error.0.as_ref());
     "mergeSaga"(inner: Value, outer: Value) => it.merge_saga(inner, outer);
     "earnTurn"() => it.earn_turn();
+    "isJobLong"() => it.is_job_long();
     "isTimerTurn"() => it.machine.state.is_timer_turn;
     "turnBegan"() => Value::number(it.began_ms() as f64);
     "nextPackageTimer"(end: Value) => it.next_package_timer(end);

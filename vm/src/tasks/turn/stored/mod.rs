@@ -3,6 +3,7 @@
 mod attempts;
 pub(super) mod division;
 mod draining;
+pub(super) mod earned_turns;
 mod keys;
 mod steps;
 
