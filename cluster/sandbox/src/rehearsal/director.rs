@@ -321,9 +321,15 @@ impl Director {
         run: &Worker,
         id: ProgramId,
         context: &QueryContext<'_>,
+        reads_queries: bool,
     ) -> Option<()> {
         let (program, instance) = (self.program(id)?, run.identity().address.to_string());
-        for name in &program.worker(run.name())?.class()?.getters {
+        let names = if reads_queries {
+            program.queries(run.name())
+        } else {
+            program.worker(run.name())?.class()?.getters.clone()
+        };
+        for name in &names {
             if self.is_aborted.load(Ordering::Relaxed) {
                 return None;
             }

@@ -112,8 +112,12 @@ impl<'a> Comparison<'a> {
 
     fn changed_part(&self, new: &Outcome) -> Option<Deviation> {
         let mut places = self.changed_places().into_iter();
-        let place = places
-            .find(|it| new.covers(*it) && is_same(new.part_at(*it), self.old.part_at(*it)))?;
+        let place = places.find(|it| {
+            new.covers(*it)
+                    && is_same(new.part_at(*it), self.old.part_at(*it))
+                    // Items of collections that differ in their form agree only by chance.
+                    && new.collection_of(*it) == self.old.collection_of(*it)
+        })?;
         let Place {
             instance,
             output,

@@ -58,6 +58,22 @@ impl std::fmt::Display for Output {
 /// The numbers, strings and other scalars of a value, by their paths.
 pub(super) type Parts = BTreeMap<String, Data>;
 
+/// Returns the path of a property. A finding can reach the log of a CI job, so a key that is data appears only as a hash.
+pub(super) fn path_to(path: &str, key: &str) -> String {
+    let is_name = key.starts_with(|it: char| !it.is_ascii_digit())
+        && (key.chars()).all(|it| it.is_ascii_alphanumeric() || "_$#".contains(it));
+    if !is_name {
+        format!(
+            "{path}[key {}]",
+            &blake3::hash(key.as_bytes()).to_hex()[..6]
+        )
+    } else if path.is_empty() {
+        key.to_owned()
+    } else {
+        format!("{path}.{key}")
+    }
+}
+
 pub(super) fn parts_of(value: &Data) -> Parts {
     fn add(parts: &mut Parts, path: &str, value: &Data) {
         match value {
@@ -68,9 +84,8 @@ pub(super) fn parts_of(value: &Data) -> Parts {
                 }
             }
             Data::Object(object) => {
-                let dot = if path.is_empty() { "" } else { "." };
                 for (name, item) in object.properties().iter().take(PARTS_MAX) {
-                    add(parts, &format!("{path}{dot}{name}"), item);
+                    add(parts, &path_to(path, &name.to_string_lossy()), item);
                 }
             }
             // A path appears in findings, so it has the position of an entry instead of its key.
@@ -187,6 +202,15 @@ impl Outcome {
     pub(super) fn covers(&self, place: Place<'_>) -> bool {
         self.parts_at(place)
             .is_some_and(|parts| parts.contains_key(place.path) || parts.len() < PARTS_MAX)
+    }
+
+    /// Returns the paths within the outermost collection in which a place lies.
+    pub(super) fn collection_of(&self, place: Place<'_>) -> Vec<&String> {
+        let Some(end) = place.path.find('[') else {
+            return Vec::new();
+        };
+        let paths = self.parts_at(place).into_iter().flat_map(Parts::keys);
+        Vec::from_iter(paths.filter(|it| it.starts_with(&place.path[..=end])))
     }
 
     /// Returns whether the output of a place has the top-level property in which the place lies.

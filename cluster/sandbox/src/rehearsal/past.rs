@@ -10,7 +10,8 @@ use vm::Data;
 /// The number of the first inputs that are kept, which usually set an actor up, and of the latest ones.
 pub(super) const FIRST_MAX: usize = 8;
 const LATEST_MAX: usize = 16;
-const INPUT_BYTES_MAX: usize = 2 << 10;
+/// The size of all inputs that are kept.
+const BYTES_MAX: usize = 64 << 10;
 const CALLEES_MAX: usize = 4;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -36,11 +37,6 @@ pub(super) fn method_of(message: &Data) -> Option<String> {
 
 fn input_of(step: &HistoryRecord) -> Option<PastInput> {
     match &step.input {
-        TurnInput::Start { config: body, .. } | TurnInput::Message { body, .. }
-            if body.bytes().len() > INPUT_BYTES_MAX =>
-        {
-            None
-        }
         TurnInput::Start { config, .. } => Some(PastInput::Start(config.clone())),
         TurnInput::Message { from, body, .. } => {
             method_of(&body.data().ok()?)?;
@@ -72,6 +68,15 @@ impl Past {
         if count > FIRST_MAX + LATEST_MAX {
             past.inputs.drain(FIRST_MAX..count - LATEST_MAX);
         }
+        let mut room = BYTES_MAX;
+        past.inputs.retain(|(_, input)| {
+            let (PastInput::Start(body)
+            | PastInput::ClientCall(body)
+            | PastInput::WorkerCall(body)) = input;
+            let rest = room.checked_sub(body.bytes().len());
+            room = rest.unwrap_or(room);
+            rest.is_some()
+        });
         past
     }
 }

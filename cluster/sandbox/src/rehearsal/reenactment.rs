@@ -12,8 +12,9 @@ use vm::migration::Verdict;
 
 use super::SampledInstance;
 use super::finding::{Deviation, Finding};
+use super::outcome::{Outcome, Output, Parts, parts_of};
 use super::past::PastInput;
-use super::rules::Comparison;
+use super::rules::{Comparison, is_same};
 use super::scenes::{Reenactment, Scene, local};
 use super::scripts::{Scripts, worker_of};
 use super::world::{self, Release, World, Worlds};
@@ -36,11 +37,27 @@ struct Stage<'a> {
     is_actor: bool,
 }
 
+/// Returns whether two releases have made the same requests and given the same results. Otherwise their states differ on
+/// purpose, as after a new price, and can agree on a later output only by chance.
+fn is_same_behaviour(old: &Outcome, new: &Outcome) -> bool {
+    let mut results = old
+        .places()
+        .into_iter()
+        .filter(|it| *it.output == Output::Result);
+    old.outputs.keys().eq(new.outputs.keys())
+        && results.all(|it| {
+            new.part_at(it)
+                .is_none_or(|part| is_same(Some(part), old.part_at(it)))
+        })
+}
+
 impl Stage<'_> {
-    /// Returns the inputs in order. A workflow also needs the actors that it has called, as their clients have set them up.
+    /// Returns the inputs in order. They include those with which clients have set up the actors that it has called.
     fn lines(&self) -> Vec<Line<'_>> {
         let callees = self.worlds.instances.iter().filter(|it| {
-            !self.is_actor && it.is_actor && self.original.past.callees.contains(&it.name())
+            it.is_actor
+                && it.name() != self.original.name()
+                && self.original.past.callees.contains(&it.name())
         });
         let mut lines = Vec::new();
         for instance in callees.chain([self.original]) {
@@ -66,8 +83,12 @@ impl Stage<'_> {
         lines
     }
 
-    /// Returns the world that a release makes of the lines, unless an answer or a turn was missing.
-    fn build(&self, release: Release, lines: &[Line<'_>]) -> Result<Option<World>, SandboxError> {
+    /// Returns the world that a release makes of the lines, and what it has done meanwhile, unless an answer was missing.
+    fn build(
+        &self,
+        release: Release,
+        lines: &[Line<'_>],
+    ) -> Result<Option<(World, Outcome)>, SandboxError> {
         let (worlds, change) = (self.worlds, &self.scripts.change);
         let Some(first) = lines.first() else {
             return Ok(None);
@@ -99,7 +120,8 @@ impl Stage<'_> {
             }
         }
         self.pass_time(&mut world, worlds.old.settings.now_ms)?;
-        Ok(director.end().is_whole().then_some(world))
+        let outcome = director.end();
+        Ok((!outcome.is_blind).then_some((world, outcome)))
     }
 
     fn pass_time(&self, world: &mut World, until_ms: u64) -> Result<(), SandboxError> {
@@ -135,16 +157,19 @@ impl Stage<'_> {
 
     fn deviation(&self, reenactment: &Reenactment) -> Result<Option<Deviation>, SandboxError> {
         let (worlds, lines) = (self.worlds, self.lines());
-        let Some(old) = self.build(Release::Deployed, &lines)? else {
+        let Some((old, old_past)) = self.build(Release::Deployed, &lines)? else {
             return Ok(None);
         };
         // A copy that waits elsewhere says nothing about the real instance.
         if self.position(&old)? != self.position(&worlds.old)? {
             return Ok(None);
         }
-        let Some(new) = self.build(Release::Next, &lines)? else {
+        let Some((new, new_past)) = self.build(Release::Next, &lines)? else {
             return Ok(None);
         };
+        if !is_same_behaviour(&old_past, &new_past) {
+            return Ok(None);
+        }
         let Some(mixed) = self.deploy(&old)? else {
             return Ok(None);
         };
@@ -153,6 +178,7 @@ impl Stage<'_> {
                 instance: self.address.clone(),
                 cue: cue.clone(),
                 sequels: reenactment.sequels.clone(),
+                reads_queries: true,
             };
             let before = worlds.play(&old, Release::Deployed, &scene)?;
             let after = worlds.play(&mixed, Release::Next, &scene)?;
@@ -161,10 +187,51 @@ impl Stage<'_> {
                 && let Some(deviation) =
                     comparison.deviation(&worlds.play(&new, Release::Next, &scene)?)
             {
-                return Ok(Some(deviation));
+                let is_settled = self.is_settled(&deviation, [&old, &mixed, &new])?;
+                return Ok((!is_settled).then_some(deviation));
             }
         }
         Ok(None)
+    }
+
+    /// Returns whether a new version accounts for a deviation. Its `migrate` may drop data on purpose, but must not pass over
+    /// a field that the releases write differently.
+    fn is_settled(
+        &self,
+        deviation: &Deviation,
+        [old, mixed, new]: [&World; 3],
+    ) -> Result<bool, SandboxError> {
+        let workers = [self.address.name(), worker_of(&deviation.instance)];
+        if workers.iter().any(|it| self.scripts.accepts_old_values(it))
+            || self.table_versions(mixed)? > self.table_versions(old)?
+        {
+            return Ok(true);
+        }
+        if !workers.iter().any(|it| self.scripts.raises_version(it)) {
+            return Ok(false);
+        }
+        let (old, mixed, new) = (self.fields(old)?, self.fields(mixed)?, self.fields(new)?);
+        Ok(!old.iter().any(|(path, part)| {
+            let is_rewritten = new
+                .get(path)
+                .is_some_and(|it| !is_same(Some(it), Some(part)));
+            is_rewritten && is_same(mixed.get(path), Some(part))
+        }))
+    }
+
+    fn fields(&self, world: &World) -> Result<Parts, SandboxError> {
+        let run = self.worlds.run_of(world, &self.address)?;
+        let fields = run.and_then(|(_, run)| run.open_states().into_iter().next());
+        Ok(fields.as_ref().map(parts_of).unwrap_or_default())
+    }
+
+    /// Returns the sum of the versions of the instance's tables.
+    fn table_versions(&self, world: &World) -> Result<u64, SandboxError> {
+        let run = self.worlds.run_of(world, &self.address)?;
+        let tables = run.into_iter().flat_map(|(_, run)| run.tables());
+        Ok(tables
+            .map(|(_, it)| u64::from(it.layout.version().saturating_sub(1)))
+            .sum())
     }
 }
 
@@ -187,11 +254,5 @@ pub(super) fn play(
     let Some(deviation) = stage.deviation(reenactment)? else {
         return Ok(None);
     };
-    // A new version settles the meaning of stored values, and may convert them only as well as the state allows.
-    let callees = original.past.callees.iter().map(|it| worker_of(it));
-    let own = [stage.address.name(), worker_of(&deviation.instance)];
-    if callees.chain(own).any(|it| scripts.raises_version(it)) {
-        return Ok(None);
-    }
     Ok(Some(Finding::changed_meaning(&stage.address, &deviation)))
 }

@@ -2,7 +2,7 @@
 
 use vm::Data;
 
-use super::outcome::Parts;
+use super::outcome::{Parts, path_to};
 
 const TRACES: [&str; 3] = ["undefined", "NaN", "[object Object]"];
 /// The number of ruined parts that are kept of one value.
@@ -37,9 +37,10 @@ pub(super) fn ruins_of(value: &Data, hides_nan: bool) -> Parts {
                 open.extend(parts.map(item));
             }
             Data::Object(object) => {
-                let dot = if path.is_empty() { "" } else { "." };
                 let properties = object.properties().iter();
-                open.extend(properties.map(|(name, it)| (format!("{path}{dot}{name}"), it)));
+                open.extend(
+                    properties.map(|(name, it)| (path_to(&path, &name.to_string_lossy()), it)),
+                );
             }
             Data::Null if hides_nan => _ = ruins.insert(path, Data::Number(f64::NAN)),
             _ if is_ruined(value) => _ = ruins.insert(path, value.clone()),

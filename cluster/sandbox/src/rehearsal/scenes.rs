@@ -34,6 +34,19 @@ pub(super) struct Scene {
     pub(super) instance: Address,
     pub(super) cue: Cue,
     pub(super) sequels: Sequels,
+    /// Whether queries are read beside the getters. They get no arguments, so their errors prove nothing.
+    pub(super) reads_queries: bool,
+}
+
+impl Scene {
+    fn of(instance: &Address, cue: Cue) -> Option<Scene> {
+        Some(Scene {
+            instance: local(instance)?,
+            cue,
+            sequels: Sequels::new(),
+            reads_queries: false,
+        })
+    }
 }
 
 /// The calls of each workflow, which the runs that a scene has started get when nothing else is left to do.
@@ -134,14 +147,9 @@ fn start_like(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) ->
         return None;
     }
     let run = cluster::query::run(program, view).ok()??;
-    Some(Scene {
-        instance: local(&view.address.with_key(NEW_KEY).ok()?)?,
-        cue: Cue::Start(
-            run.config().clone(),
-            calls(scripts, sample, instance, 0).unwrap_or_default(),
-        ),
-        sequels: Sequels::new(),
-    })
+    let calls = calls(scripts, sample, instance, 0).unwrap_or_default();
+    let cue = Cue::Start(run.config().clone(), calls);
+    Scene::of(&view.address.with_key(NEW_KEY).ok()?, cue)
 }
 
 /// Returns the first instances of each worker, with their positions.
@@ -181,13 +189,7 @@ fn reenactments(scripts: &Scripts, sample: &Sample) -> Vec<Act> {
 
 /// Returns the acts, the most telling first.
 pub(super) fn of(scripts: &Scripts, sample: &Sample) -> VecDeque<Act> {
-    let scene = |address, cue| {
-        Some(Act::Scene(Scene {
-            instance: local(address)?,
-            cue,
-            sequels: Sequels::new(),
-        }))
-    };
+    let scene = |address, cue| Scene::of(address, cue).map(Act::Scene);
     let mut scenes = VecDeque::from_iter(
         sample
             .instances

@@ -329,7 +329,7 @@ impl Worlds {
             .timers;
         self.director
             .begin(release == Release::Deployed, &instance, timers);
-        self.read(&world, &scene.instance)?;
+        self.read(&world, &scene.instance, scene)?;
         if let Cue::Start(input, _) = &scene.cue {
             match world.start_once(&scene.instance, input.clone()) {
                 // The new code may expect another input.
@@ -351,7 +351,7 @@ impl Worlds {
             .iter()
             .filter_map(|it| Address::parse(Namespace::default(), it).ok())
         {
-            variables.insert(address.to_string(), self.read(&world, &address)?);
+            variables.insert(address.to_string(), self.read(&world, &address, scene)?);
         }
         Ok(Outcome {
             variables,
@@ -407,7 +407,12 @@ impl Worlds {
     }
 
     /// Records the fields and getters of an instance, and returns its changed top-level variables.
-    fn read(&self, world: &World, address: &Address) -> Result<Vec<String>, SandboxError> {
+    fn read(
+        &self,
+        world: &World,
+        address: &Address,
+        scene: &Scene,
+    ) -> Result<Vec<String>, SandboxError> {
         let Some((view, run)) = self.run_of(world, address)? else {
             return Ok(Vec::new());
         };
@@ -419,7 +424,8 @@ impl Worlds {
             semantics: world.settings.semantics,
             rows: &rows,
         };
-        self.director.read(&run, view.program, &context);
+        self.director
+            .read(&run, view.program, &context, scene.reads_queries);
         let program = self.director.program(view.program);
         Ok(program.map_or_else(Vec::new, |it| {
             run.changed_module_variables(&it, Changes::All)

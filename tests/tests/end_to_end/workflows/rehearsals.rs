@@ -390,6 +390,10 @@ export const Member = actor(class {
     let appended = SOURCE.replace("'plus']", "'plus', 'student']");
     shop.deploy(&appended.replace("+= cents", "+= cents * 2"))
         .expect_code(0);
+    let forgetful = in_euros.replace("/* Member */", "version: 2, migrate: old => old");
+    shop.deploy(&forgetful)
+        .expect_code(1)
+        .reports(&["Member/ann"]);
     let conversion = "version: 2, migrate: old => ({ ...old, credit: old.credit / 100 })";
     shop.deploy(&in_euros.replace("/* Member */", conversion))
         .expect_code(0);
@@ -428,4 +432,30 @@ export const Trip = workflow(async id => {
     shop.deploy(&prefixed)
         .expect_code(1)
         .reports(&["Trip/1", "`holder` instead of null"]);
+}
+
+#[test]
+fn states_that_differ_on_purpose_prove_nothing_and_keys_stay_hidden() {
+    const SOURCE: &str = "import { actor } from 'troupe';
+export const Wallet = actor(class {
+  credit = 25;
+  log = [];
+  spent = {};
+  buy() { if (this.credit < 10) return false; this.credit -= 10; return true; }
+  pay() { this.log.push('paid'); }
+  note(email, cents) { this.spent[email] = cents; }
+}, { query: { report: it => Object.fromEntries(Object.entries(it.spent).map(([key, cents]) => [key, cents * 1])) } });";
+    let shop = Shop::with(SOURCE);
+    for call in ["buy", "buy", "buy", "pay", "note kim@example.com 500"] {
+        shop.call(&format!("Wallet/1 {call}"));
+    }
+    let in_euros = SOURCE
+        .replace("= cents;", "= cents / 100;")
+        .replace("* 1]", "* 100]");
+    let refused = shop.deploy(&in_euros).expect_code(1);
+    assert!(!refused.stderr.contains("kim@"));
+    refused.reports(&["`report`", "50000"]);
+    let checked = SOURCE.replace("push('paid')", "push('checked', 'paid')");
+    shop.deploy(&checked).expect_code(0);
+    shop.deploy(&checked.replace("10", "5")).expect_code(0);
 }
