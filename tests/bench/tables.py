@@ -24,6 +24,7 @@ from testbed import Failure, Server, Testbed, main, run
 SCRIPT = Path(__file__).parent.parent / "operations/tables.js"
 SQLITE = Path(__file__).with_name("tables_sqlite.mjs")
 BATCH = 1000
+FEW_ROWS = 1000
 
 
 class Bench:
@@ -91,7 +92,7 @@ class Bench:
 
 def measure_operations(bench: Bench, rows: int) -> dict[str, float]:
     def fill() -> None:
-        for first in range(0, rows, BATCH):
+        for first in range(FEW_ROWS, rows, BATCH):
             bench.expect(first + BATCH, "Calendar/north", "fill", first, first + BATCH)
 
     def repeat(method: str, calls: int, size: int, expected: int) -> None:
@@ -99,7 +100,7 @@ def measure_operations(bench: Bench, rows: int) -> dict[str, float]:
             bench.expect(expected, "Calendar/north", method, random.sample(range(rows - 100), size))
 
     return {
-        "insert": bench.cpu_microseconds(rows, fill, writes=True),
+        "insert": bench.cpu_microseconds(rows - FEW_ROWS, fill, writes=True),
         "get": bench.cpu_microseconds(50 * BATCH, partial(repeat, "read", 50, BATCH, BATCH)),
         "range": bench.cpu_microseconds(2000, partial(repeat_agendas, bench, rows, 100, 20)),
         "set": bench.cpu_microseconds(50 * BATCH, partial(repeat, "put", 50, BATCH, BATCH), writes=True),
@@ -109,6 +110,13 @@ def measure_operations(bench: Bench, rows: int) -> dict[str, float]:
 def repeat_agendas(bench: Bench, rows: int, calls: int, size: int) -> None:
     for _ in range(calls):
         bench.expect(100 * size, "Calendar/north", "agendas", random.sample(range(rows - 10_000), size))
+
+
+def deploy_seconds(bench: Bench, rows: int) -> float:
+    """A deploy rehearses the latest calls, so those are the same at each size."""
+    for number in range(100):
+        bench.expect(1, "Calendar/north", "read" if number % 2 else "put", [random.randrange(rows)])
+    return statistics.median(bench.deploy() for _ in range(5))
 
 
 def measure_queue(bench: Bench, rows: int) -> None:
@@ -130,15 +138,15 @@ def measure(options: argparse.Namespace, testbed: Testbed) -> None:
     reference: Any = json.loads(run("node", SQLITE, testbed.directory / "visits.db", str(rows), seconds=1800))
     bench = Bench(testbed, options.troupe.resolve())
     empty_mib = bench.memory_at_rest()
-    empty_seconds = statistics.median(bench.deploy() for _ in range(5))
+    bench.expect(FEW_ROWS, "Calendar/north", "fill", 0, FEW_ROWS)
+    few_seconds = deploy_seconds(bench, FEW_ROWS)
     for name, used in measure_operations(bench, rows).items():
         print(f"{name}: {used:.0f} µs, {used / reference[name]:.1f} times SQLite's {reference[name]:.0f}", flush=True)
     print(f"state files: {state_bytes(bench.server) / 1e9:.2f} GB")
     print(f"memory at rest: {bench.memory_at_rest():.0f} MiB; with an empty table {empty_mib:.0f} MiB")
     cold = bench.delays(partial(repeat_agendas, bench, rows, 2000, 1))
     print(f"another actor, beside ranges from a cold disk: {cold}", flush=True)
-    seconds = statistics.median(bench.deploy() for _ in range(5))
-    print(f"a deploy: {seconds:.2f} s; with an empty table {empty_seconds:.2f} s", flush=True)
+    print(f"a deploy: {deploy_seconds(bench, rows):.2f} s; with {FEW_ROWS} rows {few_seconds:.2f} s", flush=True)
     measure_queue(bench, rows)
 
 

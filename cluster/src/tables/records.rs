@@ -129,6 +129,10 @@ pub(crate) fn earlier_copy(
     reader: &dyn StateRead,
     conversion: &Conversion<'_>,
 ) -> Result<Option<Table>, QueryError> {
+    // The earlier copy may be the result of a faulty `migrate`, which has been reverted and corrected since.
+    if conversion.layout.version() > conversion.source.layout.version() {
+        return Ok(None);
+    }
     let record_of = |table: &Table| table.stored.map_or(Ok(None), |it| record(reader, it.table));
     let earlier = record_of(conversion.source)?.and_then(|it| it.source);
     match earlier.filter(|it| it.layout.is_like(conversion.layout)) {

@@ -102,6 +102,12 @@ impl Layout {
         replaced.unwrap_or_else(|| self.clone())
     }
 
+    /// Returns the version of its rows.
+    #[must_use]
+    pub fn version(&self) -> u32 {
+        self.version
+    }
+
     /// Returns whether both store rows alike.
     #[must_use]
     pub fn is_like(&self, other: &Layout) -> bool {

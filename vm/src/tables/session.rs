@@ -7,7 +7,7 @@ use js::codes;
 use js::data::value::HeapId;
 use js::error::Trap;
 use js::image::layout::table;
-use js::image::{Class, HeapNode};
+use js::image::{Class, HeapNode, Payload};
 use js::machine::Machine;
 
 use super::handle::{self, Table, TableId, Version};
@@ -23,6 +23,8 @@ pub(super) struct Open {
     changes: BTreeMap<Bytes, Change>,
     /// Their effect on the keys of the table and its indexes.
     entries: BTreeMap<Bytes, Option<Row>>,
+    /// The number of changes in the log.
+    logged: usize,
     gaps: Gaps,
     /// The last stored row that was read, since a write usually follows.
     last_read: Option<(Vec<u8>, Option<Row>)>,
@@ -34,6 +36,7 @@ impl Open {
             table: Table::of(node)?,
             changes: BTreeMap::new(),
             entries: BTreeMap::new(),
+            logged: 0,
             gaps: Gaps::default(),
             last_read: None,
         };
@@ -44,6 +47,7 @@ impl Open {
     }
 
     fn merge(&mut self, change: Change) {
+        self.logged += 1;
         for (key, row) in change.entries() {
             if row.is_some() {
                 self.gaps.fill(&key);
@@ -211,6 +215,12 @@ impl Session {
                 open.table.store(machine.heap.nodes.get_mut(handle));
                 self.close(handle);
                 commits.push(commit);
+            } else if open.logged > 2 * open.changes.len() {
+                // The log stays in the heap, which rewrites of the same rows must not fill.
+                let node = machine.heap.nodes.get_mut(handle);
+                node.payload = Payload::None;
+                open.changes.values().for_each(|it| handle::log(node, it));
+                self.close(handle);
             }
         }
         Ok(commits)

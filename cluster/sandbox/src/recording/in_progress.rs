@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use cluster::engine::{self, script};
 use cluster::message::Body;
 use serde::{Deserialize, Serialize};
-use vm::migration::{AcceptedRisks, Checker, NoHistory, Plan};
+use vm::migration::{AcceptedRisks, NoHistory, Plan};
 use vm::{Limits, Program, TurnContext, Worker};
 
 use super::replay::{address, track_timers};
@@ -78,6 +78,7 @@ impl RunInProgress {
         step: &Step,
         program: &Program,
         scripts: &[Script],
+        rows: &dyn vm::tables::Rows,
     ) -> Result<ResumedRun, RecordingError> {
         let mut timers: BTreeMap<u64, u64> = self.timers.iter().copied().collect();
         if program.hash().to_string() == self.program {
@@ -105,14 +106,10 @@ impl RunInProgress {
             input: Some(step.id.0),
             cause: None,
             semantics: vm::semantics::LATEST,
-            rows: &vm::tables::NoRows,
+            rows,
         };
-        let checked = Checker::new((&old, program), &plan).check(
-            &worker,
-            None,
-            &mut || Err(NoHistory::Pruned),
-            &context,
-        );
+        let history = &mut || Err(NoHistory::Pruned);
+        let checked = super::rows::migrate([&old, program], &plan, &worker, history, &context);
         let (migrated, _) = checked.outcome.map_err(|reason| {
             RecordingError::LateStart(format!(
                 "the recording begins in the middle of a run, and {} cannot be migrated to the changed script after \

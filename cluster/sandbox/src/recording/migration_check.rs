@@ -9,8 +9,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use transport::RunId;
 use vm::migration::{
-    AcceptedRisks, Blocker, Checker, ManualPair, Migrated, NoHistory, PastStep, Plan, PlanError,
-    text_of, waits_at,
+    AcceptedRisks, Blocker, ManualPair, Migrated, NoHistory, PastStep, Plan, PlanError, text_of,
+    waits_at,
 };
 use vm::{Limits, Program, ProgramHash, ScriptError, TurnContext, Worker, codes};
 
@@ -258,8 +258,7 @@ impl MigrationCheck<'_> {
                 .then(|| history.to_vec())
                 .ok_or(NoHistory::TooLarge)
         };
-        let checked =
-            Checker::new((old, self.new), plan).check(worker, None, &mut history, &context);
+        let checked = super::rows::migrate([old, self.new], plan, worker, &mut history, &context);
         let reason = match checked.outcome {
             _ if is_left_out => return None,
             Ok((moved, _)) => {

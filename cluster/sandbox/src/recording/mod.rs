@@ -40,6 +40,8 @@ mod steps;
 mod tests;
 mod value;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use transport::{MessageId, RunId};
 use vm::Counts;
@@ -161,6 +163,19 @@ pub struct State {
     pub name: Option<String>,
     /// The value of the state.
     pub value: RecordedValue,
+}
+
+impl State {
+    /// Returns the objects that a restart inherits, if this entry has them, in a form in which a search can find their strings.
+    #[must_use]
+    pub fn encoded_objects(&self) -> Vec<u8> {
+        let text = match self.name.as_deref() {
+            Some(vm::KeptState::DETAILS) => self.value.0.as_str(),
+            _ => None,
+        };
+        text.and_then(|it| STANDARD.decode(it).ok())
+            .unwrap_or_default()
+    }
 }
 
 /// One input of an instance, and the result of the turn that processed it.

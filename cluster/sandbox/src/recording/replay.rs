@@ -155,7 +155,7 @@ impl<'a> Replay<'a> {
         };
         let program = (self.programs)(step, worker).ok_or_else(unknown)?;
         if let Some(run) = step.input.in_progress() {
-            let resumed = run.resume(step, &program, self.scripts)?;
+            let resumed = run.resume(step, &program, self.scripts, &*self.rows)?;
             return Ok(ReplayedInstance {
                 program,
                 worker: resumed.worker,

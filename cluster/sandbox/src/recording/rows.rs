@@ -11,7 +11,9 @@ use bytes::Bytes;
 use cluster::tables::ForeignRows;
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use vm::tables::{Commit, Entry, Row, Rows, Span, TableId, Version};
+use vm::migration::{Blocker, Checked, Checker, NoHistory, PastStep, Plan};
+use vm::tables::{Commit, Conversion, Entry, Row, Rows, Span, Table, TableId, Version};
+use vm::{Program, TurnContext, Worker};
 
 const NOT_RECORDED: &str = "a recording contains only those that its steps have read";
 
@@ -112,6 +114,41 @@ impl Rows for RecordedRows {
     fn accepts(&self, _: &Commit) -> Result<bool, String> {
         Ok(false)
     }
+
+    fn convert(&self, _: &Conversion<'_>) -> Result<Table, String> {
+        Err(
+            "the recording has only some of its rows, so record the actor from its start"
+                .to_owned(),
+        )
+    }
+}
+
+/// Migrates a run as a deploy does, with its tables.
+pub(super) fn migrate(
+    [old, new]: [&Program; 2],
+    plan: &Plan,
+    worker: &Worker,
+    history: &mut dyn FnMut() -> Result<Vec<PastStep>, NoHistory>,
+    context: &TurnContext<'_>,
+) -> Checked {
+    let unpacked = match worker.with_maps_of(new, old, context) {
+        Ok(unpacked) => unpacked,
+        Err(reason) => {
+            return Checked {
+                outcome: Err(Blocker::Table(reason)),
+                differences: Vec::new(),
+                instructions: 0,
+            };
+        }
+    };
+    let unpacked = unpacked.as_ref().unwrap_or(worker);
+    let mut checked = Checker::new((old, new), plan).check(unpacked, None, history, context);
+    if let Ok((moved, _)) = &mut checked.outcome
+        && let Err(reason) = moved.worker.redeclare_tables(new, worker, old, context)
+    {
+        checked.outcome = Err(Blocker::Table(reason));
+    }
+    checked
 }
 
 /// A port that reads the rows of a cluster, and keeps them.

@@ -81,7 +81,7 @@ impl Routing {
     pub(crate) fn release_resources(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         self.withdraw_calls(instance)?;
         self.release_slot(&instance.record)?;
-        self.records.set_retrying(&instance.record, &[])?;
+        self.records.end_work(&instance.record)?;
         let record = &mut *instance.record;
         for read in std::mem::take(&mut record.sources) {
             let cause = record.cause.clone();

@@ -33,6 +33,15 @@ impl Records {
         self.add_error(record, ProblemKind::HandlerFailed, error)
     }
 
+    /// Removes the incidents that concern the work of a run, which has ended.
+    pub(in crate::shard) fn end_work(&mut self, record: &InstanceRecord) -> Result<(), ShardError> {
+        self.remove_incidents(record, |group| match group.kind {
+            ProblemKind::Retrying => true,
+            ProblemKind::NearLimit => group.code == vm::codes::LIMIT_INSTRUCTIONS.code,
+            _ => false,
+        })
+    }
+
     /// Replaces the errors of the steps that are being retried.
     pub(in crate::shard) fn set_retrying(
         &mut self,

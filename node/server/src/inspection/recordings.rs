@@ -4,7 +4,7 @@
 //! script is waiting at the same line as a newly started run, so that a restart can reproduce its state. For
 //! an async or class worker it can begin anywhere, and then holds the run itself.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -65,6 +65,8 @@ struct Gathered {
     histories: BTreeMap<Address, Vec<GatheredStep>>,
     programs: BTreeMap<ProgramId, Arc<Program>>,
     tokens: IssuedTokens,
+    /// The steps that have failed, by instance and number.
+    failed: BTreeSet<(String, u64)>,
 }
 
 /// The result of replaying a range of steps.
@@ -245,6 +247,13 @@ impl Inspection {
                 self.load_recorded_program(gathered, shard, program).await?;
             }
             let step = recording::step_of(&replayed.part.of, *number, record)?;
+            if let TurnOutcome::Failed(_) | TurnOutcome::Trapped(_) | TurnOutcome::Suspended(_) =
+                record.outcome
+            {
+                gathered
+                    .failed
+                    .insert((replayed.part.of.to_string(), *number));
+            }
             steps.extend(step.map(|step| (record.stamp.time, step, program)));
         }
         gathered
@@ -502,6 +511,24 @@ fn starts_run(record: &HistoryRecord) -> bool {
     )
 }
 
+/// Refuses a recording with a failure that history lacks. A playback has the default limits, and keeps rows in its heap.
+fn check_failures(
+    recording: &Recording,
+    failed: &BTreeSet<(String, u64)>,
+) -> Result<(), RecordingError> {
+    for step in &recording.steps {
+        if let recording::Outcome::Failed { message, .. } = &step.outcome
+            && !failed.contains(&(step.of.clone(), step.step))
+        {
+            return Err(RecordingError::Unreadable(format!(
+                "step {} of {} would fail in a test, although it has succeeded: {message}; record fewer steps, with --from or --until",
+                step.step, step.of
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Replays the collected steps and builds the recording.
 async fn compute(
     gathered: &Gathered,
@@ -527,6 +554,7 @@ async fn compute(
             gathered.programs.get(id).cloned()
         };
         Replay::new(&programs).record_with_rows(&mut recording, rows)?;
+        check_failures(&recording, &gathered.failed)?;
         // A recording is meant for a repository, and an encoded program cannot be redacted.
         let has_secret =
             |source: &vm::Source| crate::known_secrets::redact(&source.text) != source.text;

@@ -87,6 +87,11 @@ fn a_recording_that_begins_midway_has_the_rows_that_it_reads() {
     shop.troupe("record Calendar/north --from 4 --to visits")
         .expect_code(0);
     shop.troupe("test visits.test.js").expect_code(0);
+    let converted = CLINIC.replace("indexes:", "version: 2, migrate: it => it, indexes:");
+    std::fs::write(shop.1.path().join("shop.js"), converted).unwrap();
+    shop.troupe("test visits.test.js")
+        .expect_code(1)
+        .prints(&["only some of its rows"]);
     let other = CLINIC.replace("update(id,", "update(2,");
     std::fs::write(shop.1.path().join("shop.js"), other).unwrap();
     shop.troupe("test visits.test.js")
@@ -121,6 +126,44 @@ fn a_deploy_rehearses_on_rows_and_waits_for_their_conversion() {
     assert_eq!(shop.troupe("get Calendar/north --query first").json(), 7);
     shop.troupe("rollback Calendar").expect_code(0);
     assert_eq!(shop.troupe("get Calendar/north --query first").json(), 100);
+}
+
+#[test]
+fn a_corrected_migration_runs_again_after_a_rollback() {
+    let shop = clinic(2);
+    let scaled = |factor: u32| {
+        let options = format!(
+            "version: 2, migrate: it => ({{ ...it, was: it.cents, cents: it.cents * {factor} }}), \
+             revert: ({{ was, ...it }}) => ({{ ...it, cents: was }}), indexes:"
+        );
+        CLINIC.replace("indexes:", &options)
+    };
+    shop.deploy(&scaled(10)).expect_code(0);
+    shop.call("Calendar/north charge 1 5");
+    shop.troupe("rollback Calendar").expect_code(0);
+    shop.deploy(&scaled(100)).expect_code(0);
+    assert_eq!(
+        shop.troupe("get Calendar/north --query first").json(),
+        10_000
+    );
+}
+
+#[test]
+fn long_work_is_listed_until_its_run_ends() {
+    let shop = Shop::with(
+        "import { workflow } from 'troupe';
+const TEXT = 'a'.repeat(1e6);
+export const Spin = workflow(async () => { for (;;) { TEXT.toUpperCase(); await null; } });",
+    );
+    let is_listed = || {
+        shop.troupe("problems -o json")
+            .stdout
+            .contains("endless loop")
+    };
+    shop.troupe("start Spin --key 1").expect_code(0);
+    until("the report", TIMEOUT, || is_listed().then_some(()));
+    shop.troupe("kill Spin/1").expect_code(0);
+    until("its end", TIMEOUT, || (!is_listed()).then_some(()));
 }
 
 #[test]

@@ -51,13 +51,21 @@ fn refusal(reason: &str) -> RecordingError {
     ))
 }
 
-/// Refuses a recording that begins in the middle of a run whose heap or rows have a token or a known secret.
+/// Refuses a recording that has a token or a known secret in what a run begins with: its heap, its inherited objects, or rows.
 fn check_heaps(recording: &Recording, tokens: &IssuedTokens) -> Result<(), RecordingError> {
     for step in &recording.steps {
-        let Some(run) = step.input.in_progress() else {
+        let Input::Restart {
+            states,
+            in_progress,
+            ..
+        } = &step.input
+        else {
             continue;
         };
-        let heap = bytes::Bytes::from([run.heap(), recording.rows.encode()].concat());
+        let mut heap = recording.rows.encode();
+        heap.extend(in_progress.iter().flat_map(|it| it.heap()));
+        heap.extend(states.iter().flat_map(recording::State::encoded_objects));
+        let heap = bytes::Bytes::from(heap);
         let is_in_heap = |part: &str| {
             let wide = Vec::from_iter(part.encode_utf16().flat_map(u16::to_le_bytes));
             [part.as_bytes(), &wide]
