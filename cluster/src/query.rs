@@ -47,7 +47,7 @@ pub use history::{HistorySize, history_size};
 pub use instance_counts::{backlog, instance_counts, instances_by_status, running_by_program};
 pub(crate) use instances::frame_before;
 pub use instances::{
-    InstanceLinks, InstanceView, frame, has_only_deferred_messages, history, instance,
+    InstanceLinks, InstanceView, frame, has_only_deferred_messages, has_table, history, instance,
     instance_without_snapshot, instances, is_large, links, next_timer,
 };
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};

@@ -24,7 +24,7 @@ from testbed import Failure, Server, Testbed, main, run
 SCRIPT = Path(__file__).parent.parent / "operations/tables.js"
 SQLITE = Path(__file__).with_name("tables_sqlite.mjs")
 BATCH = 1000
-FEW_ROWS = 1000
+FEW_ROWS = 10_000
 
 
 class Bench:
@@ -45,8 +45,18 @@ class Bench:
         run(self.troupe, "deploy", self.script, "--url", self.server.url)
         return time.monotonic() - started
 
+    def call(self, instance: str, method: str, *arguments: object) -> Any:
+        """Waits while the node's disk is behind, as the SDKs do."""
+        while True:
+            try:
+                return call(self.client, instance, method, *arguments)
+            except Failure as failure:
+                if "E-disk-behind" not in str(failure):
+                    raise
+                time.sleep(0.1)
+
     def expect(self, expected: int, instance: str, method: str, *arguments: object) -> None:
-        if (result := call(self.client, instance, method, *arguments)) != expected:
+        if (result := self.call(instance, method, *arguments)) != expected:
             raise Failure(f"{instance}.{method} returned {result} instead of {expected}")
 
     def restart(self) -> None:
@@ -84,36 +94,48 @@ class Bench:
             done = pool.submit(work)
             while not done.done():
                 started = time.monotonic()
-                call(self.client, "Neighbour/1", "ping")
+                self.call("Neighbour/1", "ping")
                 latencies.append((time.monotonic() - started) * 1000)
             done.result()
         return f"p99 {statistics.quantiles(latencies, n=100)[-1]:.1f} ms, at most {max(latencies):.0f} ms"
 
 
-def measure_operations(bench: Bench, rows: int) -> dict[str, float]:
-    def fill() -> None:
-        for first in range(FEW_ROWS, rows, BATCH):
-            bench.expect(first + BATCH, "Calendar/north", "fill", first, first + BATCH)
+def fill(bench: Bench, first: int, until: int) -> None:
+    for start in range(first, until, BATCH):
+        bench.expect(start + BATCH, "Calendar/north", "fill", start, start + BATCH)
 
-    def repeat(method: str, calls: int, size: int, expected: int) -> None:
-        for _ in range(calls):
-            bench.expect(expected, "Calendar/north", method, random.sample(range(rows - 100), size))
+
+def random_batches(rows: int, count: int, size: int) -> list[list[int]]:
+    """Returns ids, each of which is followed by 100 visits of its doctor."""
+    return [random.sample(range(rows - 10_000), size) for _ in range(count)]
+
+
+def measure_operations(bench: Bench, rows: int) -> dict[str, float]:
+    def repeat(method: str, batches: list[list[int]], rows_of_each: int = 1) -> None:
+        for ids in batches:
+            bench.expect(len(ids) * rows_of_each, "Calendar/north", method, ids)
+
+    def reads(method: str, count: int, size: int, rows_of_each: int = 1) -> float:
+        work = partial(repeat, method, random_batches(rows, count, size), rows_of_each)
+        # This brings the files into the operating system's cache. They exceed the node's own.
+        work()
+        return bench.cpu_microseconds(count * size, work)
 
     return {
-        "insert": bench.cpu_microseconds(rows - FEW_ROWS, fill, writes=True),
-        "get": bench.cpu_microseconds(50 * BATCH, partial(repeat, "read", 50, BATCH, BATCH)),
-        "range": bench.cpu_microseconds(2000, partial(repeat_agendas, bench, rows, 100, 20)),
-        "set": bench.cpu_microseconds(50 * BATCH, partial(repeat, "put", 50, BATCH, BATCH), writes=True),
+        "insert": bench.cpu_microseconds(rows - FEW_ROWS, partial(fill, bench, FEW_ROWS, rows), writes=True),
+        "get": reads("read", 50, BATCH),
+        "range": reads("agendas", 100, 20, 100),
+        "set": bench.cpu_microseconds(50 * BATCH, partial(repeat, "put", random_batches(rows, 50, BATCH)), writes=True),
     }
 
 
-def repeat_agendas(bench: Bench, rows: int, calls: int, size: int) -> None:
-    for _ in range(calls):
-        bench.expect(100 * size, "Calendar/north", "agendas", random.sample(range(rows - 10_000), size))
+def read_agendas(bench: Bench, rows: int) -> None:
+    for ids in random_batches(rows, 2000, 1):
+        bench.expect(100, "Calendar/north", "agendas", ids)
 
 
 def deploy_seconds(bench: Bench, rows: int) -> float:
-    """A deploy rehearses the latest calls, so those are the same at each size."""
+    """A deploy rehearses the first and the latest calls, so those are the same at each size."""
     for number in range(100):
         bench.expect(1, "Calendar/north", "read" if number % 2 else "put", [random.randrange(rows)])
     return statistics.median(bench.deploy() for _ in range(5))
@@ -138,13 +160,13 @@ def measure(options: argparse.Namespace, testbed: Testbed) -> None:
     reference: Any = json.loads(run("node", SQLITE, testbed.directory / "visits.db", str(rows), seconds=1800))
     bench = Bench(testbed, options.troupe.resolve())
     empty_mib = bench.memory_at_rest()
-    bench.expect(FEW_ROWS, "Calendar/north", "fill", 0, FEW_ROWS)
+    fill(bench, 0, FEW_ROWS)
     few_seconds = deploy_seconds(bench, FEW_ROWS)
     for name, used in measure_operations(bench, rows).items():
         print(f"{name}: {used:.0f} µs, {used / reference[name]:.1f} times SQLite's {reference[name]:.0f}", flush=True)
     print(f"state files: {state_bytes(bench.server) / 1e9:.2f} GB")
     print(f"memory at rest: {bench.memory_at_rest():.0f} MiB; with an empty table {empty_mib:.0f} MiB")
-    cold = bench.delays(partial(repeat_agendas, bench, rows, 2000, 1))
+    cold = bench.delays(partial(read_agendas, bench, rows))
     print(f"another actor, beside ranges from a cold disk: {cold}", flush=True)
     print(f"a deploy: {deploy_seconds(bench, rows):.2f} s; with {FEW_ROWS} rows {few_seconds:.2f} s", flush=True)
     measure_queue(bench, rows)

@@ -15,7 +15,6 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 from steps import await_redundancy, check_logs, groups, is_spread, named, settle
 from testbed import Cluster, Failure, Server, Testbed, main, run, until
@@ -37,9 +36,9 @@ class Drill:
         self.payments = 0
         self.cluster.command("deploy", self.script)
 
-    def call(self, method: str, *arguments: object) -> Any:
+    def call(self, method: str, *arguments: object) -> int:
         path = "/v1/workers/Calendar/instances/north/messages?wait=reply"
-        return self.client.insist("POST", path, {"type": method, "args": arguments}, str(next(self.keys)))
+        return int(self.client.insist("POST", path, {"type": method, "args": arguments}, str(next(self.keys))))
 
     def pay(self) -> None:
         self.call("pay", self.payments * 7919 % self.rows)
@@ -104,7 +103,8 @@ def replace_node(drill: Drill) -> None:
     lost = cluster.nodes.pop()
     lost.kill()
     shutil.rmtree(lost.data)
-    cluster.add("node-4").await_ready()
+    cluster.add("node-4")
+    until("the new node", cluster.is_ready)
     cluster.command("cluster", "drain", lost.name, "--no-wait")
 
     def is_replaced() -> bool:

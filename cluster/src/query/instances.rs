@@ -160,6 +160,20 @@ pub fn instances(
     Ok(views)
 }
 
+/// Returns whether a table belongs to an instance, or has until recently.
+pub fn has_table(
+    reader: &dyn StateRead,
+    address: &Address,
+    table: vm::tables::TableId,
+) -> Result<bool, QueryError> {
+    let Some(record) = summary(reader, address)? else {
+        return Ok(false);
+    };
+    Ok(reader
+        .get(&keys::tables::listed(record.slot, table))?
+        .is_some())
+}
+
 /// Returns up to `limit` history steps, starting at `from`. Empty if the instance does not exist.
 pub fn history(
     reader: &dyn StateRead,

@@ -6,6 +6,7 @@
 //! `docs/decisions/0156-tables.md` has the reasons.
 
 mod conversion;
+mod cursor;
 pub(crate) mod handle;
 mod keys;
 mod layout;
@@ -17,13 +18,13 @@ mod session;
 mod values;
 
 pub(crate) use conversion::{Code, Converter, Declared, Redeclaration};
+pub use cursor::{Cursor, Selection};
 pub use handle::{Table, TableId, Version};
 pub use layout::Layout;
 pub(crate) use operations::{Access, OPERATION_PREFIX};
 pub use port::{Commit, Conversion, NoRows, Rows};
 pub use row::{Change, Entry, Row};
 pub use scans::{Gaps, Span, scan_with_changes};
-pub use session::PageRequest;
 pub(crate) use session::Session;
 
 /// The most bytes of rows in one table, without the copies in its indexes.

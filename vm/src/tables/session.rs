@@ -20,7 +20,7 @@ use super::values::unreadable;
 pub(super) struct Open {
     pub(super) table: Table,
     /// The logged changes, merged by row.
-    changes: BTreeMap<Bytes, Change>,
+    pub(super) changes: BTreeMap<Bytes, Change>,
     /// Their effect on the keys of the table and its indexes.
     entries: BTreeMap<Bytes, Option<Row>>,
     /// The number of changes in the log.
@@ -101,48 +101,6 @@ impl Open {
         handle::log(node, &change);
         self.merge(change);
     }
-}
-
-impl Table {
-    /// Returns a page of the table in a node, after the key of an earlier page. An index gives it its order.
-    pub(crate) fn page(
-        node: &HeapNode,
-        rows: &dyn Rows,
-        request: &PageRequest,
-    ) -> Result<Vec<Entry>, String> {
-        let mut open = Open::of(node).ok_or("its handle is damaged")?;
-        let bounds = |prefix| open.table.layout.bounds(request.index.as_deref(), prefix);
-        let ([from, _], [_, until]) =
-            (bounds(request.from.as_ref())?, bounds(request.to.as_ref())?);
-        let mut span = Span {
-            from,
-            until,
-            is_reversed: request.is_reversed,
-        };
-        if let Some(after) = &request.after
-            && (&span.from..&span.until).contains(&after)
-        {
-            span.pass(after);
-        }
-        open.scan(rows, &span, request.limit)
-    }
-}
-
-/// The part of a table that a tool reads.
-#[derive(Clone, Debug, Default)]
-pub struct PageRequest {
-    /// The index whose order it has.
-    pub index: Option<String>,
-    /// The lowest key, or its beginning.
-    pub from: Option<js::data::Data>,
-    /// The highest key, or its beginning.
-    pub to: Option<js::data::Data>,
-    /// Whether the highest key comes first.
-    pub is_reversed: bool,
-    /// The last key of the previous page.
-    pub after: Option<Vec<u8>>,
-    /// The most rows. Only an empty page marks the end.
-    pub limit: usize,
 }
 
 /// The open tables, by the index of their handle.

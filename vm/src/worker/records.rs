@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Worker;
 use crate::program::Program;
-use crate::tables::{PageRequest, Rows};
+use crate::tables::{Rows, Selection};
 use crate::tasks::Tasks;
 use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
@@ -237,13 +237,12 @@ impl Worker {
         const SAMPLED_ROWS: usize = 32;
         for (name, _) in self.tables() {
             for is_reversed in [false, true] {
-                let request = PageRequest {
+                let selection = Selection {
                     is_reversed,
-                    limit: SAMPLED_ROWS,
-                    ..PageRequest::default()
+                    ..Selection::default()
                 };
-                let entries = self
-                    .page_of_table(&name, rows, &request)
+                let entries = (self.table_node(&name))
+                    .and_then(|node| selection.first_rows(node, rows, SAMPLED_ROWS))
                     .unwrap_or_default();
                 for value in entries.iter().filter_map(|it| it.row.value().ok()) {
                     records.add_data(&value, choices);

@@ -14,7 +14,7 @@ use crate::program::Program;
 use crate::protocol::{Input, Outcome, TurnContext};
 use crate::tables::handle::{self, Field};
 use crate::tables::{
-    Code, Commit, Converter, Declared, Entry, NoRows, PageRequest, Redeclaration, Row, Rows,
+    Code, Commit, Converter, Cursor, Declared, Entry, NoRows, Redeclaration, Row, Rows, Selection,
     Session, Span, Table, TableId, Version,
 };
 use crate::tasks::Tasks;
@@ -308,13 +308,16 @@ impl Worker {
         )
     }
 
-    /// Returns a page of the table in a field.
-    pub fn page_of_table(
+    /// Returns a cursor for the table in a field, unless it has never had a row.
+    pub fn cursor_of_table(
         &self,
         name: &str,
-        rows: &dyn Rows,
-        request: &PageRequest,
-    ) -> Result<Vec<Entry>, String> {
+        selection: &Selection,
+    ) -> Result<Option<Cursor>, String> {
+        selection.cursor(self.table_node(name)?)
+    }
+
+    pub(super) fn table_node(&self, name: &str) -> Result<&HeapNode, String> {
         let Some(field) = self
             .tasks
             .as_deref()
@@ -332,7 +335,7 @@ impl Worker {
             };
             return Err(format!("it has no table `{name}`; its tables are: {known}"));
         };
-        Table::page(field.node, rows, request)
+        Ok(field.node)
     }
 
     /// Returns the run in which the tables that `new` declares as maps are maps, unless there are none. It must come before the

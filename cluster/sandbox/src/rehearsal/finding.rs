@@ -4,7 +4,7 @@ use std::fmt;
 
 use transport::Address;
 
-use super::outcome::Output;
+use super::outcome::{Output, is_name};
 use super::scripts::worker_of;
 
 /// A reason to refuse a deploy.
@@ -32,7 +32,7 @@ impl fmt::Display for Finding {
 
 /// An output in which Mixed differs from both releases.
 pub(super) struct Deviation {
-    pub(super) instance: String,
+    instance: String,
     output: Output,
     effect: String,
 }
@@ -87,6 +87,14 @@ impl Origin {
     }
 }
 
+fn read_of(key: &str) -> String {
+    if is_name(key) {
+        format!("value.{key}")
+    } else {
+        format!("value[{key:?}]")
+    }
+}
+
 impl Finding {
     /// New code reads the property `added` at a place, but an old value has `gone`.
     pub(super) fn lost_read(
@@ -103,8 +111,9 @@ impl Finding {
             ),
             effect: None,
             remedy: format!(
-                "accept both, as in `value.{added} ?? value.{gone}`, or {}; if `{gone}` is to be ignored, raise the option \
-                 `version` of {worker}",
+                "accept both, as in `{} ?? {}`, or {}; if `{gone}` is to be ignored, raise the option `version` of {worker}",
+                read_of(added),
+                read_of(gone),
                 origin.alternative()
             ),
         }

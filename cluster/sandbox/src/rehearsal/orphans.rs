@@ -32,8 +32,11 @@ impl Comparison<'_> {
         let is_derailed = self.has_outdated_arguments()
             || mixed.ruins.len() > self.old.ruins.len()
             || mixed.bugs.values().any(|it| !it.is_doubtful);
-        if is_derailed || mixed.is_cut {
+        if is_derailed || mixed.is_cut && !self.old.is_cut {
             return None;
+        }
+        if mixed.is_cut {
+            return self.orphaned_actor();
         }
         (self.orphaned_actor())
             .or_else(|| self.orphaned_entry())

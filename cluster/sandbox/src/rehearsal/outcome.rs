@@ -58,11 +58,15 @@ impl std::fmt::Display for Output {
 /// The numbers, strings and other scalars of a value, by their paths.
 pub(super) type Parts = BTreeMap<String, Data>;
 
+/// Returns whether a key can follow a dot in JavaScript.
+pub(super) fn is_name(key: &str) -> bool {
+    key.starts_with(|it: char| !it.is_ascii_digit())
+        && (key.chars()).all(|it| it.is_ascii_alphanumeric() || "_$#".contains(it))
+}
+
 /// Returns the path of a property. A finding can reach the log of a CI job, so a key that is data appears only as a hash.
 pub(super) fn path_to(path: &str, key: &str) -> String {
-    let is_name = key.starts_with(|it: char| !it.is_ascii_digit())
-        && (key.chars()).all(|it| it.is_ascii_alphanumeric() || "_$#".contains(it));
-    if !is_name {
+    if !is_name(key) {
         format!(
             "{path}[key {}]",
             &blake3::hash(key.as_bytes()).to_hex()[..6]

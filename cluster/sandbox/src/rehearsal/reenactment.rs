@@ -4,19 +4,19 @@
 //! recorded inputs, once under each release. Both copies then continue, and so does the first after a deploy. If the releases
 //! agree on an output, but the deployed copy differs, then the deploy is a [wrong mixture](super::mixtures).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use transport::Address;
 use vm::Intent;
 use vm::migration::Verdict;
 
 use super::SampledInstance;
-use super::finding::{Deviation, Finding};
+use super::finding::Finding;
 use super::outcome::{Outcome, Output, Parts, parts_of};
 use super::past::PastInput;
 use super::rules::{Comparison, is_same};
 use super::scenes::{Reenactment, Scene, local};
-use super::scripts::{Scripts, worker_of};
+use super::scripts::Scripts;
 use super::world::{self, Release, World, Worlds};
 use crate::event::data;
 use crate::{InjectedMessage, SandboxError};
@@ -155,7 +155,7 @@ impl Stage<'_> {
         Ok(Some(mixed))
     }
 
-    fn deviation(&self, reenactment: &Reenactment) -> Result<Option<Deviation>, SandboxError> {
+    fn finding(&self, reenactment: &Reenactment) -> Result<Option<Finding>, SandboxError> {
         let (worlds, lines) = (self.worlds, self.lines());
         let Some((old, old_past)) = self.build(Release::Deployed, &lines)? else {
             return Ok(None);
@@ -187,52 +187,72 @@ impl Stage<'_> {
                 && let Some(deviation) =
                     comparison.deviation(&worlds.play(&new, Release::Next, &scene)?)
             {
-                let is_settled = self.is_settled(&deviation, [&old, &mixed, &new])?;
-                return Ok((!is_settled).then_some(deviation));
+                let keeper = self.keeper(&lines, &old, &new)?;
+                let is_settled = self.is_settled(&keeper, [&old, &mixed, &new])?;
+                return Ok((!is_settled).then(|| Finding::changed_meaning(&keeper, &deviation)));
             }
         }
         Ok(None)
+    }
+
+    /// Returns the instance whose values have changed their meaning: a callee with fields that the releases write differently,
+    /// or else the reenacted one.
+    fn keeper(
+        &self,
+        lines: &[Line<'_>],
+        old: &World,
+        new: &World,
+    ) -> Result<Address, SandboxError> {
+        let addresses = BTreeSet::from_iter(lines.iter().map(|it| &it.to));
+        for address in addresses.into_iter().filter(|it| **it != self.address) {
+            let (old, new) = (self.fields(old, address)?, self.fields(new, address)?);
+            if rewritten(&old, &new).next().is_some() {
+                return Ok(address.clone());
+            }
+        }
+        Ok(self.address.clone())
     }
 
     /// Returns whether a new version accounts for a deviation. Its `migrate` may drop data on purpose, but must not pass over
     /// a field that the releases write differently.
     fn is_settled(
         &self,
-        deviation: &Deviation,
+        keeper: &Address,
         [old, mixed, new]: [&World; 3],
     ) -> Result<bool, SandboxError> {
-        let workers = [self.address.name(), worker_of(&deviation.instance)];
-        if workers.iter().any(|it| self.scripts.accepts_old_values(it))
-            || self.table_versions(mixed)? > self.table_versions(old)?
+        if self.scripts.accepts_old_values(keeper.name())
+            || self.table_versions(mixed, keeper)? != self.table_versions(old, keeper)?
         {
             return Ok(true);
         }
-        if !workers.iter().any(|it| self.scripts.raises_version(it)) {
+        if !self.scripts.changes_version(keeper.name()) {
             return Ok(false);
         }
-        let (old, mixed, new) = (self.fields(old)?, self.fields(mixed)?, self.fields(new)?);
-        Ok(!old.iter().any(|(path, part)| {
-            let is_rewritten = new
-                .get(path)
-                .is_some_and(|it| !is_same(Some(it), Some(part)));
-            is_rewritten && is_same(mixed.get(path), Some(part))
-        }))
+        let (old, new) = (self.fields(old, keeper)?, self.fields(new, keeper)?);
+        let mixed = self.fields(mixed, keeper)?;
+        Ok(!rewritten(&old, &new).any(|path| is_same(mixed.get(path), old.get(path))))
     }
 
-    fn fields(&self, world: &World) -> Result<Parts, SandboxError> {
-        let run = self.worlds.run_of(world, &self.address)?;
+    fn fields(&self, world: &World, address: &Address) -> Result<Parts, SandboxError> {
+        let run = self.worlds.run_of(world, address)?;
         let fields = run.and_then(|(_, run)| run.open_states().into_iter().next());
         Ok(fields.as_ref().map(parts_of).unwrap_or_default())
     }
 
-    /// Returns the sum of the versions of the instance's tables.
-    fn table_versions(&self, world: &World) -> Result<u64, SandboxError> {
-        let run = self.worlds.run_of(world, &self.address)?;
+    /// Returns how often the tables of an instance have had their versions raised.
+    fn table_versions(&self, world: &World, address: &Address) -> Result<u64, SandboxError> {
+        let run = self.worlds.run_of(world, address)?;
         let tables = run.into_iter().flat_map(|(_, run)| run.tables());
         Ok(tables
             .map(|(_, it)| u64::from(it.layout.version().saturating_sub(1)))
             .sum())
     }
+}
+
+/// Iterates over the paths at which two states have different values.
+fn rewritten<'a>(old: &'a Parts, new: &'a Parts) -> impl Iterator<Item = &'a String> {
+    old.keys()
+        .filter(|path| new.contains_key(*path) && !is_same(old.get(*path), new.get(*path)))
 }
 
 pub(super) fn play(
@@ -251,8 +271,5 @@ pub(super) fn play(
         address,
         is_actor: original.is_actor,
     };
-    let Some(deviation) = stage.deviation(reenactment)? else {
-        return Ok(None);
-    };
-    Ok(Some(Finding::changed_meaning(&stage.address, &deviation)))
+    stage.finding(reenactment)
 }

@@ -6,6 +6,7 @@ use transport::{Address, Namespace};
 use vm::Data;
 use vm::methods::{History, Signature};
 
+use super::past::method_of;
 use super::sample::{OF_ACTOR_MIN, OF_METHOD_MAX};
 use super::scripts::Scripts;
 use super::{Sample, SampledInstance};
@@ -72,11 +73,45 @@ pub(super) fn local(address: &Address) -> Option<Address> {
     Address::new(Namespace::default(), address.name(), address.key()).ok()
 }
 
-fn parameters(signature: &Signature) -> &str {
-    &signature.text()[signature.method().len()..]
+/// Returns whether the parameters of a method begin with those of another, which can then borrow its arguments.
+fn lends_to(lender: &Signature, borrower: &Signature) -> bool {
+    let parameters = |it: &Signature| it.text()[it.method().len()..].replace(')', ",");
+    parameters(lender).starts_with(&parameters(borrower))
 }
 
-/// Returns a call of each method that the deploy keeps. It has the arguments of a recorded call with the same parameters:
+fn call_with(signature: &Signature, arguments: Vec<Data>) -> Option<Data> {
+    let method = ("type", Data::text(signature.method()));
+    Data::object_from([method, ("args", Data::array(arguments).ok()?)]).ok()
+}
+
+/// Returns calls with made-up arguments for the methods of a run that nobody has called yet, so that it gets past its waits.
+fn guessed_calls(
+    scripts: &Scripts,
+    instance: &SampledInstance,
+    known: &[Data],
+) -> Option<Vec<Data>> {
+    let (program, worker) = (
+        scripts.program(instance.view.program)?,
+        &instance.view.worker,
+    );
+    let handlers = &program.worker(worker)?.class()?.handlers;
+    let called = Vec::from_iter(known.iter().filter_map(method_of));
+    let methods = program.interface(worker)?.methods().filter(|it| {
+        let is_named = |name: &String| name == it.method();
+        !instance.is_actor && handlers.iter().any(is_named) && !called.iter().any(is_named)
+    });
+    let calls = methods.filter_map(|it| call_with(it, vec![Data::Number(1.0); it.count()]));
+    Some(calls.collect())
+}
+
+/// Returns the latest call of each method, or a guess. Only a comparison of three worlds is safe with guesses.
+fn calls_with_guesses(scripts: &Scripts, sample: &Sample, instance: &SampledInstance) -> Vec<Data> {
+    let mut all = calls(scripts, sample, instance, 0).unwrap_or_default();
+    all.extend(guessed_calls(scripts, instance, &all).unwrap_or_default());
+    all
+}
+
+/// Returns a call of each method that the deploy keeps. It has the arguments of a recorded call with those parameters:
 /// the latest one, or one that is `age` calls older.
 fn calls(
     scripts: &Scripts,
@@ -107,32 +142,28 @@ fn calls(
             && handlers.iter().any(|name| name == it.method())
     });
     let call = |signature: &Signature| {
-        let fits = |method: &str| {
-            own.method(method)
-                .is_some_and(|it| parameters(it) == parameters(signature))
-        };
+        let fits = |method: &str| own.method(method).is_some_and(|it| lends_to(it, signature));
         let recorded = sample
             .calls
             .iter()
             .filter(|((to, method), _)| to.name() == worker && fits(method));
         let best =
             recorded.max_by_key(|((to, method), _)| (method == signature.method(), to == address));
-        let mut message = match best {
-            Some((_, bodies)) => data(bodies.iter().nth_back(age)?),
-            None if signature.count() == 0 && age == 0 => {
-                Data::object_from([("args", Data::array(Vec::new()).ok()?)]).ok()?
+        match best {
+            Some(((_, method), bodies)) => {
+                let message = data(bodies.iter().nth_back(age)?);
+                if method == signature.method() {
+                    return Some(message);
+                }
+                let arguments = message.property("args")?.as_array()?.iter();
+                call_with(
+                    signature,
+                    arguments.take(signature.count()).cloned().collect(),
+                )
             }
-            None => return None,
-        };
-        if let Data::Object(object) = &message {
-            let mut properties = object.properties().clone();
-            properties.insert("type".into(), Data::text(signature.method()));
-            if best.is_some_and(|((_, method), _)| method != signature.method()) {
-                properties.remove(&"signature".into());
-            }
-            message = Data::object(properties).ok()?;
+            None if signature.count() == 0 && age == 0 => call_with(signature, Vec::new()),
+            None => None,
         }
-        Some(message)
     };
     Some(kept.filter_map(call).collect())
 }
@@ -173,11 +204,14 @@ fn reenactments(scripts: &Scripts, sample: &Sample) -> Vec<Act> {
     let runs = first_of_each(sample, 1)
         .into_iter()
         .filter(|(_, it)| !it.is_actor);
-    let sequels = Sequels::from_iter(
-        runs.filter_map(|(_, it)| Some((it.view.worker.clone(), calls(scripts, sample, it, 0)?))),
-    );
+    let sequels = Sequels::from_iter(runs.map(|(_, it)| {
+        (
+            it.view.worker.clone(),
+            calls_with_guesses(scripts, sample, it),
+        )
+    }));
     let reenactment = |(at, instance)| {
-        let calls = calls(scripts, sample, instance, 0).into_iter().flatten();
+        let calls = calls_with_guesses(scripts, sample, instance).into_iter();
         Act::Reenactment(Reenactment {
             instance: at,
             sequels: sequels.clone(),

@@ -80,6 +80,15 @@ impl Scripts {
         self.raises_version(worker) && new.is_some_and(|it| !it.has_migrate())
     }
 
+    /// Returns whether a worker gets another `version`, which is a lower one in a rollback.
+    pub(super) fn changes_version(&self, worker: &str) -> bool {
+        let version = |names: &BTreeMap<String, ProgramId>| {
+            Some(self.program(*names.get(worker)?)?.worker(worker)?.version())
+        };
+        let versions = version(&self.change.deployed).zip(version(&self.change.activated));
+        versions.is_some_and(|(old, new)| old != new)
+    }
+
     /// Returns whether the deploy raises the `version` of a worker. That settles what `migrate` cannot convert.
     pub(super) fn raises_version(&self, worker: &str) -> bool {
         let definition = |id: &ProgramId| self.program(*id)?.worker(worker);

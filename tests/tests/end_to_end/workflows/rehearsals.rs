@@ -459,3 +459,34 @@ export const Wallet = actor(class {
     shop.deploy(&checked).expect_code(0);
     shop.deploy(&checked.replace("10", "5")).expect_code(0);
 }
+
+#[test]
+fn a_run_is_followed_past_a_call_that_nobody_has_made_and_the_keeper_of_a_value_is_named() {
+    const SOURCE: &str = "import { actor, remote, until, workflow } from 'troupe';
+export const Firm = actor(class {
+  markup = 10;
+  bill(hours) { return hours * 100 * (100 + this.markup) / 100; }
+  setMarkup(percent) { this.markup = percent; }
+  hire() {}
+});
+export const Repair = workflow(class {
+  time = null;
+  async run() { await remote(Firm, 1).hire(); await until(() => this.time); return await remote(Firm, 1).bill(this.time); }
+  finish(time) { this.time = time; }
+}, { /* Repair */ });";
+    let shop = Shop::with(SOURCE);
+    shop.call("Firm/1 setMarkup 25");
+    shop.troupe("start Repair --key 1").expect_code(0);
+    let in_minutes = SOURCE
+        .replace("hours * 100", "hours / 60 * 100")
+        .replace("(this.time)", "(this.time * 60)");
+    shop.deploy(&in_minutes)
+        .expect_code(1)
+        .reports(&["Repair/1", "instead of 125"]);
+    let fraction = SOURCE
+        .replace("= percent", "= percent / 100")
+        .replace("+ this.markup", "+ this.markup * 100");
+    shop.deploy(&fraction.replace("/* Repair */", "version: 2"))
+        .expect_code(1)
+        .reports(&["`version` of Firm"]);
+}

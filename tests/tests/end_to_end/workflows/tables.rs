@@ -64,6 +64,19 @@ fn a_query_sees_getters_private_fields_rows_and_steps() {
 }
 
 #[test]
+fn all_pages_of_a_table_show_one_state() {
+    let shop = clinic(3);
+    let page = |cursor: &serde_json::Value| {
+        let request = serde_json::json!({ "table": { "field": "visits" }, "select": "s.cents", "limit": 2, "cursor": cursor });
+        let response = shop.0.any().http().post("/v1/workers/Calendar/query", &request);
+        response.expect(200).body
+    };
+    let first = page(&serde_json::Value::Null);
+    shop.call("Calendar/north charge 2 50");
+    assert_eq!(page(&first["next"])["rows"][0]["value"], 100);
+}
+
+#[test]
 fn past_steps_are_replayed_and_forked_with_the_rows_of_their_time() {
     let shop = clinic(2);
     for cents in [10, 20] {

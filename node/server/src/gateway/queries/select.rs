@@ -18,7 +18,7 @@ use cluster::store::StateRead;
 use cluster::tables::PastRows;
 use serde::{Deserialize, Serialize};
 use transport::{Address, HybridTime};
-use vm::tables::{PageRequest, Rows};
+use vm::tables::{Cursor, Rows, Selection};
 use vm::worker::Phase;
 use vm::{Data, Program, QueryContext, QueryReader, Worker};
 
@@ -60,14 +60,8 @@ pub struct Select {
 pub struct TableRange {
     /// The field that holds the table.
     pub field: String,
-    /// The index that orders the rows.
-    pub index: Option<String>,
-    /// The lowest key, or its beginning.
-    pub from: Option<Data>,
-    /// The highest key, or its beginning.
-    pub to: Option<Data>,
-    /// Whether the highest key comes first.
-    pub is_reversed: bool,
+    /// The rows and their order.
+    pub selection: Selection,
 }
 
 /// The last thing that a page has read.
@@ -75,8 +69,8 @@ pub struct TableRange {
 pub struct Position {
     /// The instance.
     pub instance: Address,
-    /// The encoded key of the row, if the instance has more.
-    pub row: Option<Vec<u8>>,
+    /// The further rows of the instance, if it has any. They are of the same state as the earlier ones.
+    pub row: Option<Cursor>,
 }
 
 /// A page of query results.
@@ -94,6 +88,8 @@ pub struct Selected {
     pub sums: BTreeMap<String, f64>,
     /// The number of instances or rows for which the expression threw, and the first error.
     pub threw: (u64, Option<String>),
+    /// The reason why a table could not be read to its end.
+    pub unreadable: Option<String>,
     /// The number of instances whose history at `at_ms` is no longer retained.
     pub gone: u64,
     /// The cursor of the next page; `None` on the last page.
@@ -129,6 +125,7 @@ struct Scan<'a> {
     words: Words<'a>,
     context: QueryContext<'a>,
     started: Instant,
+    deadline: Instant,
     page: Selected,
 }
 
@@ -187,6 +184,7 @@ impl Gateway {
                 rows: &rows,
             },
             started: Instant::now(),
+            deadline: Instant::now() + PAGE_TIME,
             page: Selected::default(),
         };
         let after = select.after.as_ref();
@@ -199,15 +197,30 @@ impl Gateway {
             ..it.clone()
         });
         let mut remaining = found.len();
-        for view in found {
+        for mut view in found {
             let (instance, last_row) = (view.address.clone(), last_row.take());
             scan.page.scanned += u64::from(last_row.is_none());
-            let mut row = None;
-            match self.instance_at(reader, view, select.at_ms, &rows)? {
-                InstanceAt::Present(present) => row = scan.add(&present, last_row),
-                InstanceAt::NotStarted => {}
-                InstanceAt::Pruned => scan.page.gone += 1,
-            }
+            let cursor = match last_row {
+                // A client can have changed the cursor.
+                Some(it) if query::has_table(reader, &instance, it.version.table)? => Some(it),
+                Some(_) => {
+                    scan.page.set_unreadable(&view, "they have been removed");
+                    None
+                }
+                None => match self.instance_at(reader, view.clone(), select.at_ms, &rows)? {
+                    InstanceAt::Present(present) => {
+                        let cursor = scan.add(&present);
+                        view = present.view;
+                        cursor
+                    }
+                    InstanceAt::NotStarted => None,
+                    InstanceAt::Pruned => {
+                        scan.page.gone += 1;
+                        None
+                    }
+                },
+            };
+            let row = cursor.and_then(|it| scan.add_rows(&view, it));
             remaining -= usize::from(row.is_none());
             let is_within = row.is_some();
             position = Some(Position { instance, row });
@@ -323,16 +336,16 @@ impl Scan<'_> {
     fn is_over(&self) -> bool {
         self.page.rows.len() >= self.select.rows.max(1)
             || self.page.groups.len() >= GROUPS_MAX
-            || self.started.elapsed() > PAGE_TIME
+            || Instant::now() > self.deadline
     }
 
-    /// Evaluates an instance. If the page ends within its table, returns the key of the last row.
-    fn add(&mut self, present: &Present, last_row: Option<Vec<u8>>) -> Option<Vec<u8>> {
+    /// Evaluates the state of an instance, or returns the rows to evaluate instead.
+    fn add(&mut self, present: &Present) -> Option<Cursor> {
         let result = match (&self.select.table, &present.run) {
             (None, _) => self.add_state(present).map(|()| None),
             // An actor that has deleted itself has no rows.
             (Some(range), Some(run)) if !run.is_deleted() => {
-                self.add_rows(&present.view, run, range, last_row)
+                run.cursor_of_table(&range.field, &range.selection)
             }
             (Some(_), _) => Ok(None),
         };
@@ -368,24 +381,17 @@ impl Scan<'_> {
         self.page.add_match(view, None, &seen)
     }
 
-    fn add_rows(
-        &mut self,
-        view: &InstanceView,
-        run: &Worker,
-        range: &TableRange,
-        after: Option<Vec<u8>>,
-    ) -> Result<Option<Vec<u8>>, String> {
-        let mut request = PageRequest {
-            index: range.index.clone(),
-            from: range.from.clone(),
-            to: range.to.clone(),
-            is_reversed: range.is_reversed,
-            after,
-            limit: PAGE,
-        };
-        while let entries = run.page_of_table(&range.field, self.context.rows, &request)?
-            && !entries.is_empty()
-        {
+    /// Evaluates rows, and returns the rest if the page ends before them.
+    fn add_rows(&mut self, view: &InstanceView, mut cursor: Cursor) -> Option<Cursor> {
+        let mut is_first = self.page.scanned_rows == 0;
+        loop {
+            let entries = cursor.page(self.context.rows);
+            let entries = entries.inspect_err(|why| self.page.set_unreadable(view, why));
+            let entries = entries.ok().filter(|it| !it.is_empty())?;
+            // Each page must first undo the later changes of the table, so it runs at least as long as that has taken.
+            if std::mem::take(&mut is_first) {
+                self.deadline = self.deadline.max(Instant::now() + self.started.elapsed());
+            }
             for entry in entries {
                 let key = entry.own_key();
                 self.page.scanned_rows += 1;
@@ -397,17 +403,23 @@ impl Scan<'_> {
                     self.page
                         .add_error(view, &format!("the row {}: {why}", key.to_json()));
                 }
-                request.after = Some(entry.key.to_vec());
+                cursor.pass(&entry);
                 if self.is_over() {
-                    return Ok(request.after);
+                    return Some(cursor);
                 }
             }
         }
-        Ok(None)
     }
 }
 
 impl Selected {
+    fn set_unreadable(&mut self, view: &InstanceView, why: &str) {
+        self.unreadable = Some(format!(
+            "the rows of {} cannot be read: {why}",
+            view.address
+        ));
+    }
+
     fn add_error(&mut self, view: &InstanceView, why: &str) {
         self.threw.0 += 1;
         self.threw

@@ -49,12 +49,10 @@ pub(in crate::http) async fn find(
     };
     let (mut page, started) = (QueryPage::default(), Instant::now());
     for (at, shard) in shards.iter().enumerate() {
+        let mut next_consistency = Consistency::Linearisable;
         loop {
             // Only a shard's first page needs a linearisable read, which brings the replica up to date for the rest.
-            let consistency = match select.after {
-                None => Consistency::Linearisable,
-                Some(_) => Consistency::Local,
-            };
+            let consistency = std::mem::replace(&mut next_consistency, Consistency::Local);
             select.rows = limit - page.rows.len();
             let mut found = gateway
                 .query_shard(*shard, select.clone(), consistency)
@@ -84,12 +82,12 @@ pub(in crate::http) async fn find(
     Ok(Json(page))
 }
 
-/// The key of a row, and a dot, precede the cursor of its instance.
+/// The cursor of a table, and a dot, precede the cursor of its instance.
 fn write_cursor(shard: ShardId, last: &Position) -> String {
     let row = last
         .row
         .as_ref()
-        .map(|key| URL_SAFE_NO_PAD.encode(key) + ".");
+        .map(|it| URL_SAFE_NO_PAD.encode(postcard::to_allocvec(it).unwrap_or_default()) + ".");
     let (name, key) = (
         last.instance.name(),
         last.instance.key().unwrap_or_default(),
@@ -104,6 +102,8 @@ fn read_cursor(
     let parts = cursor.and_then(|it| it.split_once('.'));
     let parts = parts.and_then(|(row, rest)| Some((URL_SAFE_NO_PAD.decode(row).ok()?, rest)));
     let (row, rest) = parts.unzip();
+    let row = row.map(|it| postcard::from_bytes(&it)).transpose();
+    let row = row.map_err(|_| GatewayError::BadRequest("the cursor is invalid".to_owned()))?;
     let (shard, after) = address_cursor(name.namespace(), Some(name.name()), rest.or(cursor))?;
     // The address of a cursor must not lead a query for one instance to another.
     if name.key().is_some() && after.as_ref().is_some_and(|it| it != name) {
@@ -125,14 +125,19 @@ fn table_range(table: &QueryTable) -> Result<TableRange, GatewayError> {
     };
     Ok(TableRange {
         field: table.field.clone(),
-        index: table.index.clone(),
-        from: bound(&table.from)?,
-        to: bound(&table.to)?,
-        is_reversed: table.reverse,
+        selection: vm::tables::Selection {
+            index: table.index.clone(),
+            from: bound(&table.from)?,
+            to: bound(&table.to)?,
+            is_reversed: table.reverse,
+        },
     })
 }
 
 fn add(page: &mut QueryPage, found: Selected, request: &QueryRequest) -> Result<(), GatewayError> {
+    if let Some(reason) = found.unreadable {
+        return Err(GatewayError::BadRequest(reason));
+    }
     page.looked_at += found.scanned;
     page.looked_at_rows += found.scanned_rows;
     page.gone += found.gone;
