@@ -65,7 +65,18 @@ impl Recording {
 
 /// Returns the difference in a step's messages or outcome, if any.
 pub(super) fn step_difference(step: &Step, result: &StepResult) -> Option<Difference> {
-    sent_difference(step, &result.sent).or_else(|| outcome_difference(step, &result.outcome))
+    let Some(mut difference) = sent_difference(step, &result.sent) else {
+        return outcome_difference(step, &result.outcome);
+    };
+    if let Outcome::Failed { code, message } = &result.outcome
+        && result.outcome != step.outcome
+    {
+        difference.description = format!(
+            "{}\nit fails with {code}: {message}",
+            difference.description
+        );
+    }
+    Some(difference)
 }
 
 fn location(step: &Step, line: &str) -> String {

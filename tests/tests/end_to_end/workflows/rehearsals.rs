@@ -195,7 +195,7 @@ fn a_fault_is_found_wherever_its_value_is_and_no_long_string_is_shown() {
         (
             "plan.price",
             "plan.price * this.plan.seats",
-            "NaN as `totals[…]`",
+            "NaN as `totals[0]`",
         ),
         (
             "plan.iban}",
@@ -386,14 +386,14 @@ export const Member = actor(class {
     shop.deploy(&in_euros)
         .expect_code(1)
         .reports(&["Member/ann", "50500 instead of 1000"]);
-
-    let appended = SOURCE.replace("'plus']", "'plus', 'student']");
-    shop.deploy(&appended.replace("+= cents", "+= cents * 2"))
-        .expect_code(0);
     let forgetful = in_euros.replace("/* Member */", "version: 2, migrate: old => old");
     shop.deploy(&forgetful)
         .expect_code(1)
         .reports(&["Member/ann"]);
+
+    let appended = SOURCE.replace("'plus']", "'plus', 'student']");
+    shop.deploy(&appended.replace("+= cents", "+= cents * 2"))
+        .expect_code(0);
     let conversion = "version: 2, migrate: old => ({ ...old, credit: old.credit / 100 })";
     shop.deploy(&in_euros.replace("/* Member */", conversion))
         .expect_code(0);
@@ -418,7 +418,8 @@ export const Trip = workflow(async id => {
   await start(Claim, id);
 });";
     let shop = Shop::with(SOURCE);
-    shop.troupe("start Trip --key 1 --input t1").expect_code(0);
+    shop.troupe(r#"start Trip --key 1 --input "t1""#)
+        .expect_code(0);
     shop.await_status("Car/1", "waiting");
     let moved = SOURCE
         .replace("{ await remote(Car, 1).claim(); }", "{}")

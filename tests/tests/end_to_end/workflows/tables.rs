@@ -67,8 +67,12 @@ fn a_query_sees_getters_private_fields_rows_and_steps() {
 fn all_pages_of_a_table_show_one_state() {
     let shop = clinic(3);
     let page = |cursor: &serde_json::Value| {
-        let request = serde_json::json!({ "table": { "field": "visits" }, "select": "s.cents", "limit": 2, "cursor": cursor });
-        let response = shop.0.any().http().post("/v1/workers/Calendar/query", &request);
+        let request = serde_json::json!({ "table": { "field": "visits" }, "select": "s => s.cents", "limit": 2, "cursor": cursor });
+        let response = shop
+            .0
+            .any()
+            .http()
+            .post("/v1/workers/Calendar/query", &request);
         response.expect(200).body
     };
     let first = page(&serde_json::Value::Null);

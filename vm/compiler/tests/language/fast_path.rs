@@ -70,7 +70,7 @@ fn applying(operation: &str) -> Program {
           const results = apply();
           await sleep(1);
           return [results, values].length;
-        }});"
+        }}, {{ budget: 37 }});"
     ))
 }
 
@@ -122,14 +122,14 @@ fn a_limit_ends_every_operation_at_the_same_point_without_shortcuts() {
     for operation in OPERATIONS {
         let program = applying(operation);
         let general = program.without_shortcuts();
-        // Consecutive limits end the turn at each point of a round.
+        // The budget multiplies instructions by a prime, so these limits end the turn at each point of a round.
         for step in 0..100 {
             let instructions = Limits {
-                turn_instructions: 700 + step,
+                turn_instructions: 19 + step,
                 ..Limits::default()
             };
             let memory = Limits {
-                turn_allocated_bytes: 3_000 + 16 * step,
+                turn_allocated_bytes: 375 + 2 * step,
                 ..Limits::default()
             };
             for limits in [instructions, memory] {

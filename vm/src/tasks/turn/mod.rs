@@ -392,10 +392,7 @@ fn run_once(
         let limits = raised.as_ref().unwrap_or(context.limits);
         let semantics = context.semantics;
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
-        load_run(&mut machine, &setting);
-        if (host.changes.borrow().backlog.as_ref()).is_some_and(Backlog::has_long_jobs) {
-            machine.allow_instructions(continuations::job_instructions(&setting));
-        }
+        load_run(&mut machine, &setting, &host.changes.borrow());
         let end = match drive(&mut machine, &host, input) {
             // A run that kills itself unwinds with a trap, but its turn counts.
             Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
@@ -436,7 +433,10 @@ fn run_once(
 }
 
 #[inline]
-fn load_run<'p>(machine: &mut Machine<'p>, setting: &Setting<'p>) {
+fn load_run<'p>(machine: &mut Machine<'p>, setting: &Setting<'p>, changes: &Changes) {
+    if changes.backlog.as_ref().is_some_and(Backlog::has_long_jobs) {
+        machine.allow_instructions(continuations::job_instructions(setting));
+    }
     machine.load_image(setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image));
     machine.state.is_strict = setting.definition.is_strict(machine.semantics);
     self::changes::resume_undo_log(machine);

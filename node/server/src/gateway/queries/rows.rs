@@ -54,11 +54,13 @@ impl Gateway {
         const POLL: Duration = Duration::from_millis(100);
         const PATIENCE: Duration = Duration::from_mins(30);
         let started = Instant::now();
-        while self.supports(vm::Semantics::has_tables)
-            && started.elapsed() < PATIENCE
-            && self.read(shard, IsConverting(name.clone())).await?
-        {
-            tokio::time::sleep(POLL).await;
+        while self.supports(vm::Semantics::has_tables) && started.elapsed() < PATIENCE {
+            match self.read(shard, IsConverting(name.clone())).await {
+                Ok(false) => break,
+                Err(error) if error.problem().status < 500 => return Err(error),
+                // A long conversion outlasts a change of leader, and can keep a slow disk busy.
+                _ => tokio::time::sleep(POLL).await,
+            }
         }
         Ok(())
     }

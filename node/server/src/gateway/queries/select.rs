@@ -201,12 +201,7 @@ impl Gateway {
             let (instance, last_row) = (view.address.clone(), last_row.take());
             scan.page.scanned += u64::from(last_row.is_none());
             let cursor = match last_row {
-                // A client can have changed the cursor.
-                Some(it) if query::has_table(reader, &instance, it.version.table)? => Some(it),
-                Some(_) => {
-                    scan.page.set_unreadable(&view, "they have been removed");
-                    None
-                }
+                Some(cursor) => scan.resume(reader, &view, cursor)?,
                 None => match self.instance_at(reader, view.clone(), select.at_ms, &rows)? {
                     InstanceAt::Present(present) => {
                         let cursor = scan.add(&present);
@@ -379,6 +374,20 @@ impl Scan<'_> {
             .map_err(|error| error.to_string())?;
         let seen = self.expression.eval_instance(view, state, more)?;
         self.page.add_match(view, None, &seen)
+    }
+
+    /// Returns the cursor of an earlier page if it is for a table of the instance. A client can have changed it.
+    fn resume(
+        &mut self,
+        reader: &dyn StateRead,
+        view: &InstanceView,
+        cursor: Cursor,
+    ) -> Result<Option<Cursor>, QueryError> {
+        if query::has_table(reader, &view.address, cursor.version.table)? {
+            return Ok(Some(cursor));
+        }
+        self.page.set_unreadable(view, "they have been removed");
+        Ok(None)
     }
 
     /// Evaluates rows, and returns the rest if the page ends before them.
