@@ -21,8 +21,8 @@ from instructions import Client
 from storage import call, counter, settled_writes, state_bytes
 from testbed import Failure, Server, Testbed, main, run
 
-SCRIPT = Path(__file__).parent.parent / "operations/tables.js"
-SQLITE = Path(__file__).with_name("tables_sqlite.mjs")
+SCRIPT = Path(__file__).parent / "programs/tables.js"
+SQLITE = SCRIPT.with_name("tables_sqlite.mjs")
 BATCH = 1000
 FEW_ROWS = 10_000
 

@@ -26,7 +26,7 @@ from testbed import HOST, Failure, Testbed, main, plain_request, run
 DEFAULT_LIMITS = {"turn_instructions": 10_000_000, "turn_allocated_bytes": 64 << 20, "turn_regex_steps": 10_000_000}
 # Built-ins cost the same in each call, so a fraction of the default limits is enough to measure them.
 SMALL_LIMITS = {"turn_instructions": 100_000, "turn_allocated_bytes": (64 << 20) // 100, "turn_regex_steps": 100_000}
-# Each probe has the `budget` at which a job gets no more than a turn, so the node's settings are lower by these factors.
+# With this `budget`, a job gets no more than a turn. The node's settings are lower by these factors.
 BUDGET = 32
 FACTORS = {"turn_instructions": BUDGET, "turn_regex_steps": BUDGET, "turn_allocated_bytes": 8}
 

@@ -69,7 +69,7 @@ DRILLS = {
     ),
     "tables": Drill(
         "A large table through a kill, a new index, a lost node, a split and a restore; with --full 1 GB",
-        script("tables"),
+        script("large_tables"),
         "--rows 100000",
     ),
     "vendor-sdks": Drill("Vendor SDKs with secrets", "node tests/platform/sdks/run.mjs {troupe} {modules}"),

@@ -195,7 +195,14 @@ fn first_of_each(sample: &Sample, count_max: usize) -> Vec<(usize, &SampledInsta
 }
 
 fn reenactments(scripts: &Scripts, sample: &Sample) -> Vec<Act> {
-    if scripts.successions().iter().all(|(old, new)| old == new) {
+    let successions = scripts.successions();
+    let rules = |id: &cluster::ProgramId| scripts.program(*id).map(vm::Program::rules);
+    // Another runtime treats failed steps differently, which is no fault of the scripts.
+    if successions.iter().all(|(old, new)| old == new)
+        || successions
+            .iter()
+            .any(|(old, new)| rules(old) != rules(new))
+    {
         return Vec::new();
     }
     let mut instances = first_of_each(sample, OF_ACTOR_MIN);

@@ -1,4 +1,4 @@
-// The workers of the drill `tables.py`, and of the benchmark of that name.
+// The workers of the benchmark `tables.py`, and of the drill `large_tables.py`.
 
 import { actor, table } from "troupe";
 

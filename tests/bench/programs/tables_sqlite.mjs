@@ -1,4 +1,3 @@
-// @ts-check
 // The reference of `tables.py`: the same rows, indexes and operations in SQLite. It prints the CPU time of each in microseconds.
 
 import { DatabaseSync } from "node:sqlite";

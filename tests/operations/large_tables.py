@@ -20,7 +20,7 @@ from steps import await_redundancy, check_logs, groups, is_spread, named, settle
 from testbed import Cluster, Failure, Server, Testbed, main, run, until
 from transfers import RoamingClient
 
-SCRIPT = Path(__file__).with_name("tables.js")
+SCRIPT = Path(__file__).parents[1] / "bench/programs/tables.js"
 BATCH = 1000
 PATIENCE_SECONDS = 1800
 
@@ -86,10 +86,10 @@ def add_index(drill: Drill) -> None:
     drill.script.write_text(SCRIPT.read_text().replace("byPatient:", 'byCents: ["cents"], byPatient:'))
     leader = drill.leader()
     cluster.nodes.sort(key=lambda node: node is leader)
-    size = state_bytes(leader)
+    begun_bytes = state_bytes(leader) + drill.rows * 500
     with ThreadPoolExecutor(1) as pool:
         deploy = pool.submit(cluster.command, "deploy", drill.script, seconds=PATIENCE_SECONDS)
-        until("the conversion", lambda: deploy.done() or state_bytes(leader) > size + drill.rows * 500, PATIENCE_SECONDS)
+        until("the conversion", lambda: deploy.done() or state_bytes(leader) > begun_bytes, PATIENCE_SECONDS)
         leader.kill()
         leader.start()
         deploy.result()
