@@ -195,14 +195,7 @@ fn first_of_each(sample: &Sample, count_max: usize) -> Vec<(usize, &SampledInsta
 }
 
 fn reenactments(scripts: &Scripts, sample: &Sample) -> Vec<Act> {
-    let successions = scripts.successions();
-    let rules = |id: &cluster::ProgramId| scripts.program(*id).map(vm::Program::rules);
-    // Another runtime treats failed steps differently, which is no fault of the scripts.
-    if successions.iter().all(|(old, new)| old == new)
-        || successions
-            .iter()
-            .any(|(old, new)| rules(old) != rules(new))
-    {
+    if !scripts.changes_only_scripts() {
         return Vec::new();
     }
     let mut instances = first_of_each(sample, OF_ACTOR_MIN);

@@ -58,6 +58,27 @@ impl Scripts {
             .collect()
     }
 
+    /// Returns whether the deploy edits scripts, and keeps their runtime. Another runtime can differ in how it repeats steps.
+    pub(super) fn changes_only_scripts(&self) -> bool {
+        let files = |id: ProgramId, of_runtime: bool| {
+            let all = self
+                .program(id)
+                .into_iter()
+                .flat_map(|it| it.sources().iter());
+            let chosen = all.filter(|it| it.is_runtime() == of_runtime);
+            BTreeMap::from_iter(chosen.map(|it| (&it.name, &it.text)))
+        };
+        let is_edited =
+            |(old, new): &(ProgramId, ProgramId)| files(*old, false) != files(*new, false);
+        let keeps_runtime = |(old, new): &(ProgramId, ProgramId)| {
+            let (old, new) = (files(*old, true), files(*new, true));
+            old.iter()
+                .all(|(name, text)| new.get(name).is_none_or(|it| it == text))
+        };
+        let successions = self.successions();
+        successions.iter().any(is_edited) && successions.iter().all(keeps_runtime)
+    }
+
     pub(super) fn outline(&self, id: ProgramId) -> Arc<Outline> {
         let parse = || Arc::new(self.program(id).map(Outline::of).unwrap_or_default());
         Arc::clone(self.outlines.borrow_mut().entry(id).or_insert_with(parse))
