@@ -4,9 +4,9 @@
 //! recorded inputs, once under each release. Both copies then continue, and so does the first after a deploy. If the releases
 //! agree on an output, but the deployed copy differs, then the deploy is a [wrong mixture](super::mixtures).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use transport::Address;
+use transport::{Address, Namespace};
 use vm::Intent;
 use vm::migration::Verdict;
 
@@ -187,7 +187,7 @@ impl Stage<'_> {
                 && let Some(deviation) =
                     comparison.deviation(&worlds.play(&new, Release::Next, &scene)?)
             {
-                let keeper = self.keeper(&lines, &old, &new)?;
+                let keeper = self.keeper(&old, &new)?;
                 let is_settled = self.is_settled(&keeper, [&old, &mixed, &new])?;
                 return Ok((!is_settled).then(|| Finding::changed_meaning(&keeper, &deviation)));
             }
@@ -195,19 +195,14 @@ impl Stage<'_> {
         Ok(None)
     }
 
-    /// Returns the instance whose values have changed their meaning: a callee with fields that the releases write differently,
+    /// Returns the instance whose values have changed their meaning: a callee of a run with fields that the releases write differently,
     /// or else the reenacted one.
-    fn keeper(
-        &self,
-        lines: &[Line<'_>],
-        old: &World,
-        new: &World,
-    ) -> Result<Address, SandboxError> {
-        let addresses = BTreeSet::from_iter(lines.iter().map(|it| &it.to));
-        for address in addresses.into_iter().filter(|it| **it != self.address) {
-            let (old, new) = (self.fields(old, address)?, self.fields(new, address)?);
-            if rewritten(&old, &new).next().is_some() {
-                return Ok(address.clone());
+    fn keeper(&self, old: &World, new: &World) -> Result<Address, SandboxError> {
+        let callees = self.original.past.callees.iter();
+        for address in callees.filter_map(|it| Address::parse(Namespace::default(), it).ok()) {
+            let (old, new) = (self.fields(old, &address)?, self.fields(new, &address)?);
+            if !self.is_actor && rewritten(&old, &new).next().is_some() {
+                return Ok(address);
             }
         }
         Ok(self.address.clone())

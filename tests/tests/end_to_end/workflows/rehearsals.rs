@@ -432,7 +432,7 @@ export const Trip = workflow(async id => {
         .replace("if (trip", "if (trip.startsWith('trip/') && trip");
     shop.deploy(&prefixed)
         .expect_code(1)
-        .reports(&["Trip/1", "`holder` instead of null"]);
+        .reports(&["stored for Car/1", "`holder` instead of null"]);
 }
 
 #[test]
